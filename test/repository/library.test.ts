@@ -1,4 +1,6 @@
 import { expect, test } from "vitest";
+import { Hub } from "../../hub/client/hub.ts";
+import { History } from "../../hub/history/history.ts";
 import { Client } from "../../node/client/connect.ts";
 import { Leadership, Lock } from "../../node/client/store/acquire.ts";
 import { Lease } from "../../node/client/store/lease.ts";
@@ -6,9 +8,9 @@ import { Concord, op, when } from "../../node/index.ts";
 import { textOf } from "./documents.ts";
 import { collectWarnings } from "../support/warnings.ts";
 
-// docs/develop/javascript.md is not generated, so these tests find what it omits.
+// The reference is generated from the types. These tests compare it with what the library accepts at run time.
 
-const PAGE = textOf("docs/develop/javascript.md");
+const PAGE = textOf("docs/reference/javascript.md");
 
 /** The identifiers that appear in the page's code. */
 const NAMED = new Set(
@@ -26,6 +28,13 @@ test("every method of the library is in its manual", () => {
   const names = [Concord, Client, Lease, Lock, Leadership].flatMap(methodsOf);
   expect(names).toEqual(expect.arrayContaining(["put", "backup", "transport", "keepAlive", "release", "resign"]));
   expect([...names, ...Object.keys(op), ...Object.keys(when)].filter((name) => !NAMED.has(name))).toEqual([]);
+});
+
+test("every method of the hub's client and of the history is in their reference", () => {
+  const page = textOf("docs/reference/hub-client.md");
+  const names = [Hub, History].flatMap(methodsOf);
+  expect(names).toEqual(expect.arrayContaining(["send", "append", "import"]));
+  expect(names.filter((name) => !new RegExp(`^- \`(hub|history)\\.${name}\\b`, "m").test(page))).toEqual([]);
 });
 
 test("every option is in the manual, by its name", async () => {

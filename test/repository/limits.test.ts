@@ -3,7 +3,7 @@ import { DELIVERY_LIMITS } from "../../hub/delivery/schema.ts";
 import { LIMITS as HISTORY_LIMITS } from "../../hub/history/model/limits.ts";
 import { ERROR_TABLE } from "../../common/errors.ts";
 import { SETTING_NAMES } from "../../node/config/schema.ts";
-import { metricDescriptions } from "../../tools/generate/reference.ts";
+import { metricDescriptions } from "../../tools/generate/metrics.ts";
 import { LIMITS } from "../../tools/generate/limits.ts";
 import { HUB_ERROR_GROUPS } from "../../tools/generate/hub-errors.ts";
 import { HUB_LIMIT_GROUPS } from "../../tools/generate/hub-limits.ts";
@@ -28,7 +28,7 @@ test("every setting that is a limit is in the list", () => {
 const HUB_CODES = HUB_ERROR_GROUPS.flatMap(([, codes]) => Object.keys(codes));
 
 test("every limit of the hub names metrics and errors that the manual lists for the hub", () => {
-  const known = [...HUB_CODES, ...(textOf("docs/hub/monitoring.md").match(/concord_hub_\w+/g) ?? [])];
+  const known = [...HUB_CODES, ...(textOf("docs/reference/metrics.md").match(/concord_hub_\w+/g) ?? [])];
   const named = JSON.stringify(HUB_LIMIT_GROUPS).match(/CONCORD_\w+|concord_\w+/g) ?? [];
   expect(named.length).toBeGreaterThan(0);
   expect(named.filter((name) => !known.includes(name))).toEqual([]);

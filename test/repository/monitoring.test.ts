@@ -3,7 +3,7 @@ import { load } from "js-yaml";
 import { describe, expect, it } from "vitest";
 import { OperatorMetrics } from "../../operator/runtime/metrics.ts";
 import { buildDashboard } from "../../tools/generate/dashboard.ts";
-import { metricDescriptions } from "../../tools/generate/reference.ts";
+import { metricDescriptions } from "../../tools/generate/metrics.ts";
 
 /** Prometheus adds these target labels, which would override those of a metric. */
 const OF_PROMETHEUS = ["namespace", "pod", "container", "endpoint", "service", "job", "instance", "concord_cluster"];

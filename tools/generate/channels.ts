@@ -1,7 +1,6 @@
-import { readFileSync } from "node:fs";
 import ts from "typescript";
-
-const FOLDER = new URL("../../node/observability/", import.meta.url);
+import { code, item, sentence } from "./markdown.ts";
+import { docOf, sourceOf } from "./sources.ts";
 
 /** A diagnostics channel, as its source code describes it. */
 export interface ChannelReference {
@@ -10,40 +9,39 @@ export interface ChannelReference {
   readonly event: string;
   /** The doc comment of that interface. */
   readonly meaning: string;
-  /** The event's fields, other than `node`. */
-  readonly fields: readonly string[];
 }
 
 /** Lists the channels in `channels.ts`, in order, with the documentation of their events from `events.ts`. */
 export function channelReferences(): readonly ChannelReference[] {
   const interfaces = new Map<string, ts.InterfaceDeclaration>();
-  visit(source("events.ts"), (node) => {
+  visit(sourceOf("node/observability/events.ts"), (node) => {
     if (ts.isInterfaceDeclaration(node)) interfaces.set(node.name.text, node);
   });
   const found: ChannelReference[] = [];
-  visit(source("channels.ts"), (node) => {
+  visit(sourceOf("node/observability/channels.ts"), (node) => {
     if (!ts.isAsExpression(node) || !ts.isCallExpression(node.expression) || !ts.isTypeReferenceNode(node.type)) return;
     const [name] = node.expression.arguments;
     const event = node.type.typeArguments?.[0]?.getText() ?? "";
     const declaration = interfaces.get(event);
     if (name === undefined || !ts.isStringLiteral(name) || declaration === undefined)
       throw new Error(`No event interface found for ${node.getText()}; declare it in events.ts`);
-    found.push({ name: name.text, event, meaning: meaningOf(declaration), fields: fieldsOf(declaration) });
+    found.push({ name: name.text, event, meaning: meaningOf(declaration) });
   });
   return found;
 }
 
-function meaningOf(declaration: ts.InterfaceDeclaration): string {
-  const comment = ts.getTextOfJSDocComment(ts.getJSDocCommentsAndTags(declaration).find(ts.isJSDoc)?.comment);
-  if (comment === undefined) throw new Error(`${declaration.name.text} has no doc comment; add one in events.ts`);
-  return comment.replace(/\s+/g, " ");
+/** Lists every diagnostics channel of a member. */
+export function nodeChannels(): string {
+  return channelReferences()
+    .map(({ name, event, meaning }) => item([`${code(name)} (${code(event)}): ${sentence(meaning)}`]))
+    .join("");
 }
 
-const fieldsOf = ({ members }: ts.InterfaceDeclaration): string[] =>
-  members.flatMap((member) => (ts.isPropertySignature(member) ? [member.name.getText()] : []));
-
-const source = (file: string): ts.SourceFile =>
-  ts.createSourceFile(file, readFileSync(new URL(file, FOLDER), "utf8"), ts.ScriptTarget.Latest, true);
+function meaningOf(declaration: ts.InterfaceDeclaration): string {
+  const comment = docOf(declaration);
+  if (comment === "") throw new Error(`${declaration.name.text} has no doc comment; add one in events.ts`);
+  return comment;
+}
 
 function visit(node: ts.Node, each: (node: ts.Node) => void): void {
   each(node);

@@ -151,7 +151,7 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
       CONCORD_BAD_LEADER_TRANSFEREE: "The target is not a voting member.",
       CONCORD_ALREADY_FOUNDED: "",
       CONCORD_CLUSTER_MISMATCH:
-        "The member belongs to another cluster. See [Clients after a restore](../operate/backups.md#clients-after-a-restore).",
+        "The member belongs to another cluster. See [Clients after a restore](../operate/restore.md#clients-after-a-restore).",
       CONCORD_DOWNGRADE_VERSION_FORMAT: "",
       CONCORD_DOWNGRADE_TARGET_INVALID: "There is no older data version to downgrade to.",
     },
@@ -171,27 +171,6 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
       CONCORD_INTERNAL: "This is a bug in Concord. The member's log has the details.",
     },
   ],
-];
-
-/** Names of google.rpc.Code, by number. */
-const GRPC_CODES = [
-  "OK",
-  "CANCELLED",
-  "UNKNOWN",
-  "INVALID_ARGUMENT",
-  "DEADLINE_EXCEEDED",
-  "NOT_FOUND",
-  "ALREADY_EXISTS",
-  "PERMISSION_DENIED",
-  "RESOURCE_EXHAUSTED",
-  "FAILED_PRECONDITION",
-  "ABORTED",
-  "OUT_OF_RANGE",
-  "UNIMPLEMENTED",
-  "INTERNAL",
-  "UNAVAILABLE",
-  "DATA_LOSS",
-  "UNAUTHENTICATED",
 ];
 
 /** Lists every error code. @throws Error if a code is in no group. */
@@ -214,12 +193,14 @@ function errorItem(each: ErrorCode, more: string): string {
   const { message, grpc } = ERROR_TABLE[each];
   const advice = adviceFor(each);
   const meaning = [`"${message}".`, more, advice === undefined ? "" : sentence(advice)].filter((part) => part !== "");
-  return item([`${code(each)}: ${meaning.join(" ")}`, statusLine(each, grpc)]);
+  return item([`${codeWithStatuses(each, grpc)}: ${meaning.join(" ")}`]);
 }
 
-/** Gives an error's status in each interface. The gRPC status is a parameter, because the hub has its own for some. */
-export function statusLine(each: ErrorCode, grpc: number): string {
+/**
+ * Formats a code with its HTTP, gRPC and exit status. The gRPC status is a parameter, because the hub has its own for
+ * some codes.
+ */
+export function codeWithStatuses(each: ErrorCode, grpc: number): string {
   const { http, retryable } = ERROR_TABLE[each];
-  const statuses = `HTTP ${http}, gRPC ${grpc} (${GRPC_CODES[grpc]}), exit status ${exitStatus(each)}`;
-  return `${statuses}${retryable ? "; **retry**" : ""}.`;
+  return `${code(each)} (${http}, ${grpc}, ${exitStatus(each)}${retryable ? ", **retry**" : ""})`;
 }

@@ -1,7 +1,7 @@
 import { CODES as GRPC_BY_HTTP_STATUS } from "../../hub/api/grpc/stream.ts";
 import { FAILURE_REASONS } from "../../hub/history/model/schema.ts";
 import { ERROR_TABLE, type ErrorCode } from "../../common/errors.ts";
-import { statusLine } from "./errors.ts";
+import { codeWithStatuses } from "./errors.ts";
 import { code, item, section } from "./markdown.ts";
 
 type Meanings = Readonly<Partial<Record<ErrorCode, string>>>;
@@ -100,7 +100,7 @@ export function hubErrorCodes(): string {
   return HUB_ERROR_GROUPS.map(([title, codes]) => {
     const items = Object.entries(codes).map(([name, meaning]) => {
       const { http, grpc } = ERROR_TABLE[name as ErrorCode];
-      return item([`${code(name)}: ${meaning}`, statusLine(name as ErrorCode, GRPC_BY_HTTP_STATUS[http] ?? grpc)]);
+      return item([`${codeWithStatuses(name as ErrorCode, GRPC_BY_HTTP_STATUS[http] ?? grpc)}: ${meaning}`]);
     });
     return section(3, title, items.join(""));
   }).join("\n");

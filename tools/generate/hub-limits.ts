@@ -177,7 +177,7 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
       {
         what: "Queries across people",
         bound: `One runs at each hub, and each caller may have ${ALL_LIMITS.queries} running or waiting`,
-        beyond: "`CONCORD_TOO_MANY_REQUESTS`",
+        beyond: "Additional ones are rejected with `CONCORD_TOO_MANY_REQUESTS`.",
       },
       {
         what: "Result size",

@@ -58,10 +58,10 @@ export interface LimitGroup {
   readonly limits: readonly LimitReference[];
 }
 
-const REJECTED = "concord_writes_not_done_total";
+export const REJECTED = "concord_writes_not_done_total";
 const SESSION_HITS = "concord_session_limit_hits_total";
 const LOAD = "concord_request_memory_bytes";
-const REQUESTS = "concord_requests_total";
+export const REQUESTS = "concord_requests_total";
 const UNREAD = "concord_query_unread_total";
 const MIB = 1 << 20;
 
@@ -291,6 +291,12 @@ export const LIMIT_GROUPS: readonly LimitGroup[] = [
         metrics: [REQUESTS],
       },
       {
+        what: "Page of a query",
+        bound: "8 MiB, or 100000 examined keys",
+        beyond: "The page ends early, with a cursor.",
+        metrics: ["concord_query_rows_looked_total"],
+      },
+      {
         what: "Folder page size",
         bound: `${LIST_LIMIT_MAX} entries, and a separator of ${SEPARATOR_BYTES_MAX} bytes`,
         beyond: "Rejected with `CONCORD_INVALID_ARGUMENT`.",
@@ -312,7 +318,7 @@ export const LIMIT_GROUPS: readonly LimitGroup[] = [
         what: "Indexes",
         bound: `${INDEXES_MAX}, with a tenth of the quota as additional memory. In addition, ${TENANT_INDEXES_MAX} for each tenant and ${ALL_TENANTS_INDEXES_MAX} for all tenants, with 5 % of the quota`,
         beyond:
-          "An [index](../develop/queries.md#indexes) over the limit has the state `invalid` or `noSpace`, and its queries fall back to a scan.",
+          "An [index](../develop/indexes.md) over the limit has the state `invalid` or `noSpace`, and its queries fall back to a scan.",
         metrics: ["concord_index_bytes", "concord_query_rows_looked_total"],
       },
     ],

@@ -12,12 +12,10 @@ import {
 } from "../../node/config/schema.ts";
 import { FLAGS_WITHOUT_EFFECT, REJECTED_FLAGS } from "../../node/config/etcd-flags.ts";
 import { PROCESS_COMMANDS } from "../../node/main.ts";
-import { type MetricDescription, NodeMetrics } from "../../node/observability/metrics.ts";
 import { HUB_COMMANDS } from "../../hub/cli/hub.ts";
 import { environmentName, operatorCommand } from "../../operator/options.ts";
 import { reportCommand } from "../../operator/report/main.ts";
-import { channelReferences } from "./channels.ts";
-import type { LimitGroup, LimitReference } from "./limits.ts";
+import { type LimitGroup, type LimitReference, REJECTED, REQUESTS } from "./limits.ts";
 import { bytesText, code, item, paragraph, section, sentence } from "./markdown.ts";
 
 /** Lists every member setting, grouped as in `concord node --help`. */
@@ -54,7 +52,8 @@ function defaultOf({ default: value, placeholder }: SettingSchema): string {
 }
 
 function rangeOf({ type, placeholder, minimum = 0, maximum, maxItems }: SettingSchema): string {
-  if (type === "array") return `at most ${maxItems ?? 8}`;
+  // The page says once that a list has at most 8 items unless stated otherwise.
+  if (type === "array") return (maxItems ?? 8) === 8 ? "" : `at most ${maxItems}`;
   if (type !== "integer" || maximum === undefined || maximum === Number.MAX_SAFE_INTEGER) return "";
   const format = (value: number): string => (placeholder === "size" ? bytesText(value) : String(value));
   return minimum === 0 ? `at most ${format(maximum)}` : `from ${format(minimum)} to ${format(maximum)}`;
@@ -88,9 +87,11 @@ export function operatorSettings(): string {
 
 /** Lists the flags of the hub's server. */
 export function hubSettings(): string {
-  const options = allCommands().find(({ path }) => path === "hub")?.command.options ?? [];
-  return options.map((option) => flagItem(option, option.description)).join("");
+  return flagItems(allCommands().find(({ path }) => path === "hub")?.command.options ?? []);
 }
+
+const flagItems = (options: readonly Option[]): string =>
+  options.map((option) => flagItem(option, option.description)).join("");
 
 function flagItem(option: Option, description: string, depth = 0): string {
   const { flags, defaultValueDescription, argChoices } = option;
@@ -108,6 +109,26 @@ function flagItem(option: Option, description: string, depth = 0): string {
 /** These commands run servers, and have their own pages. */
 const DOCUMENTED_ELSEWHERE = ["node", "operator", "hub"];
 
+/** The page only names the flags of these less common commands, and refers to their help. */
+const BRIEF = [
+  "audit",
+  "bench",
+  "cert",
+  "console",
+  "dev",
+  "issuer",
+  "report",
+  "verify",
+  "snapshot found",
+  "hub agent",
+  "hub migrate",
+  "hub people",
+  "hub person",
+  "migrate",
+  "queue",
+  "snapshot delete",
+];
+
 /** Lists every command with its flags. @throws Error if a command is in no group. */
 export function commands(): string {
   const all = allCommands().filter(({ path }) => !DOCUMENTED_ELSEWHERE.includes(path));
@@ -115,38 +136,57 @@ export function commands(): string {
   const known = COMMAND_TOPICS.flatMap(([, words]) => words);
   const missing = all.filter((each) => !known.includes(wordOf(each)));
   if (missing.length > 0) throw new Error(`Commands in no group: ${missing.map(({ path }) => path).join(", ")}`);
+  const described = new Map<string, string>();
   return COMMAND_TOPICS.map(([title, words]) => {
-    const described = new Set<string>();
     const ofGroup = words.flatMap((word) => all.filter((each) => wordOf(each) === word));
     return section(3, title, ofGroup.map((each) => commandItem(each, described)).join(""));
   }).join("\n");
 }
 
-/** @param described - flags that were already explained in this group, which are only listed by name */
-function commandItem({ path, command }: NamedCommand, described: Set<string>): string {
-  const shared = new Set(addClientOptions(new Command(), processIo({})).options.map(({ flags }) => flags));
+/** @param described - the latest description of each flag on the page. A flag with the same one is only named. */
+function commandItem({ path, command }: NamedCommand, described: Map<string, string>): string {
   const parameters = command.registeredArguments.map((argument) => {
     const name = `${argument.name()}${argument.variadic ? "..." : ""}`;
     return argument.required ? `<${name}>` : `[${name}]`;
   });
-  // The hub's commands do not connect to a cluster, so flags of the same name have another meaning there.
-  const isShared = ({ flags }: Option): boolean => shared.has(flags) && !path.startsWith("hub ");
-  const own = path === "config check" ? [] : command.options.filter((option) => !isShared(option));
-  const keyOf = ({ flags, description }: Option): string => `${flags} ${description}`;
-  const fresh = own.filter((option) => !described.has(keyOf(option)));
-  const known = own.filter((option) => described.has(keyOf(option)));
-  for (const option of fresh) described.add(keyOf(option));
+  const own = path === "config check" ? [] : ownFlags({ path, command });
+  const itemOf = (option: Option): string => flagItem(option, option.description, 1);
+  const isBrief = BRIEF.some((start) => `${path} `.startsWith(`${start} `));
+  const known = own.filter((option) => isBrief || described.get(option.name()) === itemOf(option));
+  const fresh = own.filter((option) => !known.includes(option));
+  for (const option of fresh) described.set(option.name(), itemOf(option));
   const more =
     path === "config check"
       ? "It takes every [setting](configuration.md#all-settings) as a flag."
       : known.length > 0
-        ? `Also takes ${known.map(({ long }) => code(long ?? "")).join(", ")}, as above.`
+        ? `${isBrief ? "See `--help` for" : "Takes"} ${known.map(({ long }) => code(long ?? "")).join(", ")}.`
         : "";
   const aliases = command.aliases().length === 0 ? "" : ` (also ${command.aliases().map(code).join(", ")})`;
   return [
-    item([`${code(["concord", path, ...parameters].join(" "))}${aliases}: ${sentence(command.description())}`, more]),
-    ...fresh.map((option) => flagItem(option, option.description, 1)),
+    item([`${code([path, ...parameters].join(" "))}${aliases}: ${sentence(command.description())}`, more]),
+    ...fresh.map(itemOf),
   ].join("");
+}
+
+const keyOf = ({ flags, description }: Option): string => `${flags} ${description}`;
+
+/** The flags with which a command connects to a cluster. The page describes them once. */
+const CLIENT_FLAGS = addClientOptions(new Command(), processIo({})).options;
+
+/** Returns the flags with which a command calls a hub. `hub account list` has no others. */
+const hubClientFlags = (): readonly Option[] =>
+  allCommands().find(({ path }) => path === "hub account list")?.command.options ?? [];
+
+/** Lists the flags with which a command calls a hub. */
+export const hubFlags = (): string => flagItems(hubClientFlags());
+
+/** Returns a command's flags without those that connect it to a cluster or a hub. */
+function ownFlags({ path, command: { options } }: NamedCommand): readonly Option[] {
+  if (!path.startsWith("hub "))
+    return options.filter(({ flags }) => !CLIENT_FLAGS.some((each) => each.flags === flags));
+  const shared = hubClientFlags().map(keyOf);
+  const callsHub = options.some(({ long }) => long === "--url");
+  return callsHub ? options.filter((option) => !shared.includes(keyOf(option))) : options;
 }
 
 interface NamedCommand {
@@ -178,58 +218,6 @@ function leaves(command: Command, path: readonly string[] = []): readonly NamedC
   return below.length === 0 || command.name() === "hub" ? [...below, { path: path.join(" "), command }] : below;
 }
 
-/** A metric belongs to the first group that matches it. */
-const METRIC_GROUPS: readonly (readonly [title: string, matches: (metric: MetricDescription) => boolean])[] = [
-  ["etcd-compatible aliases", ({ help }) => help.startsWith(SAME)],
-  ["Other etcd metrics", ({ name }) => /^(etcd|grpc)_/.test(name)],
-  ["Raft", ({ name }) => /^concord_(raft|cluster)_/.test(name)],
-  ["Stored data", ({ name }) => /^concord_(store|idempotency|alarms)_/.test(name)],
-  ["Queries and indexes", ({ name }) => /^concord_(query|reads|index)_/.test(name)],
-  ["Clients", ({ name }) => /^concord_(auth|requests?|writes|watches|connections|sessions?)_/.test(name)],
-  ["Peers", ({ name }) => name.startsWith("concord_peer_")],
-  ["Disk", ({ name }) => /^concord_(log|checkpoint)_/.test(name)],
-  ["Process", () => true],
-];
-const METRIC_ORDER = ["Raft", "Stored data", "Queries and indexes", "Clients", "Peers", "Disk", "Process"];
-const SAME = "Same as ";
-
-/** Returns the description of every member metric. */
-export function metricDescriptions(): readonly MetricDescription[] {
-  const none = (): never => {
-    throw new Error("The reference must not read metric values");
-  };
-  const metrics = new NodeMetrics({ name: "reference" }, none);
-  const all = metrics.descriptions();
-  metrics.close();
-  return all;
-}
-
-/** Lists every member metric, by group. */
-export function nodeMetrics(): string {
-  const all = metricDescriptions();
-  const groupOf = (metric: MetricDescription): string =>
-    METRIC_GROUPS.find(([, matches]) => matches(metric))?.[0] ?? "";
-  const etcd = METRIC_GROUPS.map(([title]) => title).filter((title) => !METRIC_ORDER.includes(title));
-  return [...METRIC_ORDER, ...etcd.reverse()]
-    .map((title) =>
-      section(
-        3,
-        title,
-        all
-          .filter((metric) => groupOf(metric) === title)
-          .map(metricItem)
-          .join(""),
-      ),
-    )
-    .join("\n");
-}
-
-function metricItem({ name, type, labels, help }: MetricDescription): string {
-  const info = [type === "gauge" ? "" : type, labels.length === 0 ? "" : `by ${labels.map(code).join(", ")}`];
-  const displayed = info.filter((fact) => fact !== "").join(" ");
-  return item([`${code(name)}${displayed === "" ? "" : ` (${displayed})`}: ${sentence(help)}`]);
-}
-
 /** Lists every limit, by group. */
 export function limitSections(groups: readonly LimitGroup[]): string {
   return groups
@@ -243,10 +231,17 @@ export function limitSections(groups: readonly LimitGroup[]): string {
     .join("\n");
 }
 
-function limitItem({ what, bound, beyond = "", metrics }: LimitReference): string {
+/** Matches a first sentence that only names the error, which the page shows in parentheses after the limit. */
+const PLAIN_REJECTION = /^(?:Additional ones are r|R)ejected with (`\w+`)\. ?/;
+
+function limitItem({ what, bound, beyond = "", metrics = [] }: LimitReference): string {
   const displayed = typeof bound === "string" ? bound : bound.map(boundingSetting).join(", ");
-  const tracked = metrics === undefined ? "" : `Metrics: ${metrics.map(code).join(", ")}.`;
-  return item([`**${what}**: ${displayed}.`, beyond, tracked]);
+  // The page names the two metrics that count all rejections once, in its introduction.
+  const own = metrics.filter((name) => name !== REQUESTS && name !== REJECTED);
+  const tracked = own.length === 0 ? "" : `Metrics: ${own.map(code).join(", ")}.`;
+  const error = PLAIN_REJECTION.exec(beyond);
+  const bounded = `**${what}**: ${displayed}${error === null ? "" : ` (${error[1]})`}.`;
+  return item([bounded, beyond.replace(PLAIN_REJECTION, ""), tracked]);
 }
 
 function boundingSetting(name: SettingName): string {
@@ -254,13 +249,4 @@ function boundingSetting(name: SettingName): string {
   // Empty text and 0 mean that the default is derived from something else.
   const displayed = placeholder === "size" && typeof value === "number" ? bytesText(value) : String(value);
   return `${code(`--${flagName(name)}`)}${value === "" || value === 0 ? "" : ` (default ${displayed})`}`;
-}
-
-/** Lists every diagnostics channel. */
-export function nodeChannels(): string {
-  return channelReferences()
-    .map(({ name, event, meaning, fields }) =>
-      item([`${code(name)}: ${sentence(meaning)}`, `${code(event)} has ${fields.map(code).join(", ")}.`]),
-    )
-    .join("");
 }

@@ -76,7 +76,7 @@ test("metrics count requests, background work and followers, with labels that ca
   const text = await metrics();
   expect(text).not.toContain('duration_seconds_count{operation="follow"}');
   const names = [...text.matchAll(/^# TYPE (concord_hub_\w+)/gm)].map(([, name]) => name!);
-  const documented = textOf("docs/hub/monitoring.md").match(/concord_hub_\w+/g) ?? [];
+  const documented = textOf("docs/reference/metrics.md").match(/concord_hub_\w+/g) ?? [];
   expect(new Set(documented.map((name) => name.replace(/_bucket$/, "")))).toEqual(new Set(names));
 });
 
