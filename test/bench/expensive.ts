@@ -1,6 +1,6 @@
 import { randomBytes, randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -9,6 +9,7 @@ import { ProcessCluster } from "../chaos/cluster.ts";
 import { type Api, APIS, joined, list, nested, post, type Result } from "../support/expensive-requests.ts";
 import { sender, sendGrpc, times, txn, withCompares, withWrite } from "../support/expensive-requests.ts";
 import { get, put } from "../support/session-tester.ts";
+import { peakBytesOf } from "./system.ts";
 
 /**
  * Sends the most expensive requests of each API to the leader of three members, four at a time, while another client
@@ -213,8 +214,4 @@ async function measure(cluster: ProcessCluster, api: Api, name: string): Promise
 async function etcd(url: string, path: string, body = {}): Promise<EtcdResponse> {
   const response = await fetch(`${url}/v3/${path}`, { method: "POST", body: JSON.stringify(body) });
   return (await response.json()) as EtcdResponse;
-}
-
-function peakBytesOf(pid: number): number {
-  return 1024 * Number(/^VmHWM:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, "latin1"))?.[1]);
 }

@@ -5,7 +5,9 @@ import { parseArgs } from "node:util";
 import { temporaryFolder } from "../../support/folder.ts";
 import { hasKafka } from "../../support/kafka.ts";
 import { resultOf } from "../child.ts";
+import { sqlOverAll } from "./all-people.ts";
 import { BYTES_RATIO, bytesAtRest } from "./bytes.ts";
+import { campaigns } from "./campaign.ts";
 import { type Direction, PROCESSOR_TIME, QUEUE, RATE, SETUPS, traffic } from "./channels.ts";
 import { clusterFollowers, growth, HUB_TIME, hubs, inactive } from "./cluster.ts";
 import type { Job } from "./library.ts";
@@ -14,7 +16,7 @@ import { scheduled } from "./scheduled.ts";
 import { followers, post } from "./server.ts";
 import { type Figures, SUBJECTS, type SubjectName, type Table } from "./subjects.ts";
 
-// npm run bench -- hub [--quick] [--dir=DIRECTORY] [--corpus=FILE] [--steady-seconds=SECONDS] [SECTION...]
+// npm run bench -- hub [--quick] [--dir=DIRECTORY] [--corpus=FILE] [--steady-seconds=SECONDS] [--people=N] [SECTION...]
 // ../README.md describes the method. This runs on Linux only, because it reads /proc.
 
 const { values: options, positionals } = parseArgs({
@@ -24,6 +26,8 @@ const { values: options, positionals } = parseArgs({
     corpus: { type: "string" },
     dir: { type: "string", default: tmpdir() },
     "steady-seconds": { type: "string" },
+    /** The number of people in the sections `campaign` and `sql-all`. */
+    people: { type: "string" },
   },
 });
 process.env["TMPDIR"] = options.dir;
@@ -46,6 +50,8 @@ const SIZES = options.quick
       scheduled: [0, 100_000, 1_000_000],
       cluster: { rate: 30, seconds: 10, warmUp: 3000, people: 1_000_000 },
     };
+
+const PEOPLE = Number(options.people ?? (options.quick ? 1000 : 100_000));
 
 const DURATIONS = {
   seconds: options.quick ? 1 : 10,
@@ -151,6 +157,15 @@ const SECTIONS: Record<string, Section> = {
       ["CPU time with scheduled messages vs. without", many[PROCESSOR_TIME], 3, none[PROCESSOR_TIME]],
     ],
   },
+  campaign: {
+    measure: () => inDirectory((directory) => campaigns(directory, PEOPLE, DURATIONS.seconds)),
+    checks: (active, ...others) =>
+      others.map((other) => ["CPU time vs. active people", other[PROCESSOR_TIME], 10, active[PROCESSOR_TIME]]),
+  },
+  "sql-all": {
+    measure: () => columns([PEOPLE / 10, PEOPLE], format, (people) => inDirectory((path) => sqlOverAll(path, people))),
+    checks: (few, many) => [["ten times the people", many["first query (ms)"], 10, few["first query (ms)"]]],
+  },
   followers: {
     measure: () =>
       columns(["SSE", "WebSocket"] as const, String, (protocol) =>
@@ -252,6 +267,10 @@ if (unknown !== undefined) {
 }
 if (!(DURATIONS.steadySeconds >= 0)) {
   console.error(`--steady-seconds is "${options["steady-seconds"]}", expected a number such as 120`);
+  process.exit(64);
+}
+if (!(PEOPLE > 0 && PEOPLE % 100 === 0)) {
+  console.error(`--people is "${options.people}", expected a multiple of 100`);
   process.exit(64);
 }
 console.log(`Node.js ${process.version}, ${availableParallelism()} cores, load ${format(loadavg()[0])}`);

@@ -49,10 +49,14 @@ export function openSubject(name: SubjectName, directory: string, sync: boolean)
 }
 
 /** Opens the built library, as users run it. */
-async function openConcord(dataDir: string, sync: boolean): Promise<Subject> {
+export async function openHistory(dataDir: string, sync: boolean): Promise<Library.History> {
   const built = new URL("../../../dist/library/history.js", import.meta.url).href;
   const { History } = (await import(built)) as typeof Library;
-  const history = await History.open({ dataDir, sync });
+  return History.open({ dataDir, sync });
+}
+
+async function openConcord(dataDir: string, sync: boolean): Promise<Subject> {
+  const history = await openHistory(dataDir, sync);
   return {
     append: (person, messages) => history.append(person, messages),
     newest: async (person) => (await history.list(person)).items,
