@@ -280,7 +280,7 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
       },
       {
         what: "Scheduled messages of an account, with the unsent ones of its campaigns",
-        bound: countText(DELIVERY_LIMITS.parkedForAccount),
+        bound: `${countText(DELIVERY_LIMITS.parkedForAccount)}, and 30% of the store's free space at about 300 bytes each`,
         beyond: `${TOO_MANY} ${DIVIDED}`,
       },
       { what: "`sendAt`", bound: `${DELIVERY_LIMITS.scheduleDays} days ahead`, beyond: INVALID },
@@ -288,7 +288,9 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
       {
         what: "Waiting sends, downloads and events together",
         bound: "60% of what other data leaves free in the store, and half of the memory at about 700 bytes each",
-        beyond: "See [the space for queues](../hub/webhooks.md#space-in-the-store).",
+        beyond:
+          "They always get 5% of the quota. An embedded store also counts as full at a third of the disk space that is " +
+          "free for callers, or at half of the hub's memory. See [the space for queues](../hub/webhooks.md#space-in-the-store).",
       },
       {
         what: "Time for which a message waits",
@@ -373,8 +375,9 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
   {
     title: "Channels",
     introduction:
-      "The hub rejects a message that exceeds a size with `CONCORD_INVALID_ARGUMENT`, and never splits a text. It can check " +
-      "a file with a `url` only if you give its `bytes`. Characters are Unicode code points. Messages beyond a send rate " +
+      "The hub rejects a message that exceeds a size with `CONCORD_INVALID_ARGUMENT`, unless `split` lets it divide a " +
+      "text. It can check a file with a `url` only if you give its `bytes`. Characters are Unicode code points. " +
+      "Messages beyond a send rate " +
       "wait, and [an account's settings](../hub/accounts.md#settings) can override the rates. The channels `sandbox` and " +
       "`webhook` have no limits of their own.",
     limits: CHANNEL_LIMITS,

@@ -1,7 +1,7 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import ts from "typescript";
-import { code, item, paragraph, section } from "./markdown.ts";
+import { code, item, section } from "./markdown.ts";
 
 const ROOT = new URL("../..", import.meta.url).pathname;
 const PRODUCTS = {
@@ -49,29 +49,19 @@ export function callsIn(path: string, text: string): readonly LogCall[] {
   return calls;
 }
 
-/** Lists all names by product and by their highest level. Errors also have their message, because alerts use them. */
+/** The reference of all names, by product. */
 export function logEvents(): string {
   const calls = logCalls();
   const sections = Object.entries(PRODUCTS).map(([folder, title]) => {
     const own = calls.filter(({ place, event }) => place.startsWith(`${folder}/`) && event !== undefined);
-    const events = [...Map.groupBy(own, ({ event = "" }) => event)].sort(([a], [b]) => (a < b ? -1 : 1));
-    const byLevel = Map.groupBy(events, ([, same]) =>
-      LEVELS.findLast((level) => same.some(({ levels }) => levels.includes(level))),
-    );
-    const lists = LEVELS.toReversed().flatMap((level) => {
-      const found = byLevel.get(level);
-      if (found === undefined) return [];
-      if (level === "error") return `Level ${code(level)}:\n\n${found.map(errorItem).join("")}`;
-      return paragraph(`Level ${code(level)}: ${found.map(([event]) => code(event)).join(", ")}.`);
+    const items = [...Map.groupBy(own, ({ event = "" }) => event)].map(([event, same]) => {
+      const levels = LEVELS.filter((level) => same.some((call) => call.levels.includes(level)));
+      const messages = new Set(same.map(({ message }) => message.replaceAll("`", "") || "The message varies"));
+      return item([`${code(event)} (${levels.join(", ")}): ${[...messages].join(" / ")}`]);
     });
-    return section(2, title, lists.join("\n"));
+    return section(2, title, items.sort().join(""));
   });
   return sections.join("\n");
-}
-
-function errorItem([event, calls]: readonly [string, readonly LogCall[]]): string {
-  const messages = new Set(calls.map(({ message }) => message.replaceAll("`", "")).filter(Boolean));
-  return item([messages.size === 0 ? code(event) : `${code(event)}: ${[...messages].join(" / ")}`]);
 }
 
 function levelsOf({ expression }: ts.CallExpression): readonly string[] {

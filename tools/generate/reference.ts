@@ -109,26 +109,6 @@ function flagItem(option: Option, description: string, depth = 0): string {
 /** These commands run servers, and have their own pages. */
 const DOCUMENTED_ELSEWHERE = ["node", "operator", "hub"];
 
-/** The page only names the flags of these less common commands, and refers to their help. */
-const BRIEF = [
-  "audit",
-  "bench",
-  "cert",
-  "console",
-  "dev",
-  "issuer",
-  "report",
-  "verify",
-  "snapshot found",
-  "hub agent",
-  "hub migrate",
-  "hub people",
-  "hub person",
-  "migrate",
-  "queue",
-  "snapshot delete",
-];
-
 /** Lists every command with its flags. @throws Error if a command is in no group. */
 export function commands(): string {
   const all = allCommands().filter(({ path }) => !DOCUMENTED_ELSEWHERE.includes(path));
@@ -151,15 +131,14 @@ function commandItem({ path, command }: NamedCommand, described: Map<string, str
   });
   const own = path === "config check" ? [] : ownFlags({ path, command });
   const itemOf = (option: Option): string => flagItem(option, option.description, 1);
-  const isBrief = BRIEF.some((start) => `${path} `.startsWith(`${start} `));
-  const known = own.filter((option) => isBrief || described.get(option.name()) === itemOf(option));
+  const known = own.filter((option) => described.get(option.name()) === itemOf(option));
   const fresh = own.filter((option) => !known.includes(option));
   for (const option of fresh) described.set(option.name(), itemOf(option));
   const more =
     path === "config check"
       ? "It takes every [setting](configuration.md#all-settings) as a flag."
       : known.length > 0
-        ? `${isBrief ? "See `--help` for" : "Takes"} ${known.map(({ long }) => code(long ?? "")).join(", ")}.`
+        ? `Takes ${known.map(({ long }) => code(long ?? "")).join(", ")}.`
         : "";
   const aliases = command.aliases().length === 0 ? "" : ` (also ${command.aliases().map(code).join(", ")})`;
   return [

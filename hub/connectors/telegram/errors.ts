@@ -3,8 +3,8 @@ import { fieldsOf, numberOf } from "../content.ts";
 import { isGroup } from "./address.ts";
 import { descriptionOf, parametersOf } from "./api.ts";
 
-// The Bot API gives most errors the status 400, so only their descriptions tell them apart. The manual's page on
-// Telegram lists them with their sources.
+// The Bot API gives most errors the status 400, so only their descriptions tell them apart. They are listed
+// in docs/hub/channels/telegram-errors.md.
 
 /**
  * Builds a pattern for descriptions that begin with one of the alternatives. The end of a description can quote the

@@ -7,7 +7,7 @@ import type { FileFormat } from "../keys/file-formats.ts";
 import { checkDecompressedSize, compress, DECOMPRESSED_BYTES_MAX, decompressUpTo } from "./compression.ts";
 import type { SummaryJson } from "./summary.ts";
 
-// Writes and checks Concord's entries in a file's footer, which docs/hub/storage.md describes.
+// Writes and checks Concord's entries in a file's footer, which docs/reference/hub-files.md describes.
 
 const NEWEST_FORMAT = 2;
 

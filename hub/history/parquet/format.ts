@@ -11,7 +11,7 @@ import type { StoredBlock } from "./message-source.ts";
 import { groupOf, readColumns } from "./row-groups.ts";
 import { Summary } from "./summary.ts";
 
-// Reads the history's Parquet files of both formats, which docs/hub/storage.md describes.
+// Reads the history's Parquet files of both formats, which docs/reference/hub-files.md describes.
 
 const ROW_COLUMNS = ["id", "conversation", "position", "changed", "status", "origin"];
 

@@ -165,7 +165,7 @@ export class Queue<T, Input = T> {
       for (const { key, modRevision } of page.rows) {
         after = key.slice(folder.length);
         const keys = jobKeys(this.prefix, after);
-        // The test of the value protects a folder "failed/" that is not part of a queue.
+        // Requiring the job's value key keeps this from changing a folder "failed/" that is not part of a queue.
         const compares = [when.modRevision(key, modRevision), when.exists(keys.value)];
         if (modRevision <= startedAt) then.push({ type: "txn", compares, success: change(keys), failure: [] });
       }

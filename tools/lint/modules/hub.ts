@@ -23,7 +23,7 @@ const HISTORY: readonly Module[] = [
   },
   {
     folder: "hub/history/keys/",
-    purpose: "People's keys and pseudonyms, what ties a store to its folder and key file, and what notices a restore.",
+    purpose: "People's keys and pseudonyms, the check that a store, folder and key file match, and restore detection.",
     imports: [...HISTORY_BASE, "hub/cluster/", ...history("model/")],
     packages: [ANY],
   },
@@ -98,7 +98,7 @@ const HISTORY: readonly Module[] = [
   {
     folder: "hub/history/",
     purpose:
-      "`index.ts` is the library `concord-kv/history`, and `internal.ts` the delivery's entrance. `engine.ts` " +
+      "`index.ts` is the library `concord-kv/history`, and `internal.ts` the delivery's only import. `engine.ts` " +
       "assembles the folders above, `backup/` saves and verifies backups, `restore-backup.ts` restores them, and `moving/` moves a history " +
       "to another store or journal.",
     imports: [
