@@ -101,7 +101,7 @@ class Held {
   readonly name: string;
   /** The lease that keeps it held. */
   readonly lease: Lease;
-  /** The key of this holder. */
+  /** The key of this holder, as bytes. */
   readonly key: Uint8Array;
   /** A number that is greater than that of every earlier holder. */
   readonly fencingToken: number;
