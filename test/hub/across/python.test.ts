@@ -13,6 +13,8 @@ const COMPARE_READERS = `import fastparquet, glob, polars, pyarrow.parquet as pq
 for pattern in sys.argv[1:]:
     for path in glob.glob(pattern):
         frame, table = fastparquet.ParquetFile(path).to_pandas(), pq.ParquetFile(path).read()
+        # fastparquet ignores the time zone of Parquet's logical type, also in the files that PyArrow writes.
+        frame["time"] = frame["time"].dt.tz_localize("UTC")
         assert all(frame[name].tolist() == table[name].to_pylist() for name in ["position", "changed", "time"])
     print(polars.read_parquet(pattern).height)`;
 
