@@ -69,7 +69,7 @@ export function registerCommands(hub: Command, io: StreamingIo): void {
       const [person, path] = subjectOf(first, second, flags, "the path to write");
       return person === undefined ? exportAllTo(path, flags, io) : exportTo(person, path, flags, io);
     });
-  command("import <person> <file>", "add an export of Concord, ChatGPT, Telegram or WhatsApp, or JSON Lines")
+  command("import <person> <file>", "add an export of Concord, ChatGPT, Messenger, Telegram or WhatsApp, or JSON Lines")
     .addOption(new Option("--date-order <order>", "order of ambiguous dates").choices(DATE_ORDERS))
     .addOption(option("--time-zone <zone>", "zone of times that have none, such as Europe/Oslo", TEXT))
     .addOption(option("--conversation <name>", "conversation to add the messages to", TEXT))

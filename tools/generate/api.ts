@@ -136,7 +136,6 @@ class Page {
   readonly #described = new Map<string, string>();
   /** The sets of options that later methods can refer to, by the words that refer to them. */
   readonly #sets = new Map<string, readonly Member[]>();
-
   readonly #implied: readonly string[];
 
   /** @param implied - options that so many methods take that the page does not repeat them */

@@ -6,7 +6,7 @@ import type { NewMessage } from "../model/schema.ts";
 import { entryOf, readTranscript, recordMessages, shortened, type TranscriptEntry } from "./transcript.ts";
 
 export interface SessionOptions {
-  /** Makes `clearSession` start the session anew without deleting a message. @default false */
+  /** Makes `clearSession` start a new session without deleting any messages. @default false */
   readonly keepMessages?: boolean | undefined;
 }
 

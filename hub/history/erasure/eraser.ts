@@ -21,7 +21,7 @@ import { EVENTS_MAX } from "./repeats.ts";
 
 /** How long a request waits for the cleanup of other histories. After that, the cleanup continues in the background. */
 const TRACES_WAIT_MS = 15_000;
-/** An erasure waits this long for each step that needs other hubs, and then goes on without them. */
+/** An erasure waits this long for each step that needs other hubs, and then continues without them. */
 const OTHER_HUBS_MS = 3000;
 const BATCH_ERASURES = 1000;
 

@@ -110,7 +110,7 @@ export interface SqlOptions {
   readonly signal?: AbortSignal | undefined;
   /** The table also has the messages of the linked histories that the caller may read. */
   readonly linked?: boolean | undefined;
-  /** A query over several histories goes on without those that cannot be read, and names them in `missing`. */
+  /** A query over several histories skips those that cannot be read, and names them in `missing`. */
   readonly partial?: boolean | undefined;
 }
 

@@ -427,7 +427,7 @@ export const Status = Type.Object({
   damagedFiles: Type.Array(Type.String(), { description: "Parquet files in which a read has found damage." }),
   fileFormat: count("The format in which Parquet files are written: 1 or 2."),
   hubs: Type.Array(HubInfo, { description: "The hubs that share the history. Without `--endpoints`, there are none." }),
-  ownedPartitions: count("Partitions that have an owner."),
+  ownedPartitions: count("Partitions that have an owner. A hub's metric counts only its own."),
   unownedPartitions: count("Partitions that wait for an owner."),
   unreachableHubs: count("Other hubs to which the last attempt to connect has failed."),
   registered: Type.Boolean({ description: "False while the hub has no lease in its cluster." }),

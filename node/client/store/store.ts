@@ -78,16 +78,11 @@ export abstract class KeyValueStore implements AsyncDisposable {
   }
 
   /**
-   * Reads one key from a member's memory, without a quorum, so the result may be stale. It is synchronous in an
-   * embedded store and returns a promise in a client: `await` it in code that takes either. If in doubt, use `read`.
+   * Reads one key from a member's memory, at the current or a given `revision`, without a quorum, so the result may be
+   * stale. It is synchronous in an embedded store and returns a promise in a client: `await` it in code that takes
+   * either. If in doubt, use `read`.
    */
-  abstract get(
-    key: Bytes,
-    options?: {
-      /** Reads at this revision; 0 for the current one. @default 0 */
-      readonly revision?: number;
-    },
-  ): Row | undefined | Promise<Row | undefined>;
+  abstract get(key: Bytes, options?: { readonly revision?: number }): Row | undefined | Promise<Row | undefined>;
 
   /** Reads one key, by default linearizably. It then sees every write acknowledged before this call. */
   async read(key: Bytes, options: ReadMode & CutOption = {}): Promise<Row | undefined> {
@@ -346,14 +341,8 @@ export abstract class KeyValueStore implements AsyncDisposable {
     await send(this.#backend, "compact", { type: "compact", revision }, settings);
   }
 
-  /** Grants a lease with a TTL of `ttlSeconds` (at least 2). Each renewal restarts the TTL. */
-  async lease(
-    ttlSeconds: number,
-    options: WriteOptions & {
-      /** The id of the new lease. @default chosen by the store */
-      readonly id?: bigint;
-    } = {},
-  ): Promise<Lease> {
+  /** Grants a lease with a TTL of `ttlSeconds` (at least 2), whose `id` the store chooses unless you pass one. */
+  async lease(ttlSeconds: number, options: WriteOptions & { readonly id?: bigint } = {}): Promise<Lease> {
     const { id = 0n, ...settings } = lenientOptions("lease", options, { id: true, ...WRITE_OPTIONS });
     return grantLease(this.#backend, ttlSeconds, { ...writeOptions(settings), id });
   }

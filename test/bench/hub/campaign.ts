@@ -4,8 +4,8 @@ import { cpuSecondsOf, peakBytesOf } from "../system.ts";
 import { PROCESSOR_TIME } from "./channels.ts";
 import { type Figures, sample, type Table } from "./subjects.ts";
 import { arrived, forSeconds, inFlight, MB, percentiles, timed } from "./timing.ts";
-import { accountName, addAccount, addressOf, CHECKED, numberIn, sent } from "./whatsapp.ts";
-import { BareClient, serveBare } from "./wire.ts";
+import { accountName, addAccount, addressOf, serveChannel } from "./whatsapp.ts";
+import { BareClient } from "./wire.ts";
 
 // Measures a campaign to people who are not in the hub's memory, beside sends to people who are.
 
@@ -96,12 +96,7 @@ class Sends implements Disposable {
 
 export async function campaigns(dataDir: string, people: number, seconds: number): Promise<Table> {
   const arrivals = new Map<number, number>();
-  using mock = await serveBare((_, body) => {
-    const number = numberIn(body);
-    if (number === undefined) return CHECKED;
-    arrivals.set(number, performance.now());
-    return sent(number);
-  });
+  using mock = await serveChannel(arrivals);
   await using hub = await HubProcess.open(dataDir);
   await addAccount(hub, mock.url, 0);
   using sends = new Sends(hub, arrivals);

@@ -3,8 +3,8 @@ import { cpuSecondsOf, residentBytesOf } from "../system.ts";
 import { PROCESSOR_TIME, RATE } from "./channels.ts";
 import { type Figures, sample } from "./subjects.ts";
 import { arrived, forSeconds, inFlight, MB, openLoop, percentiles, timed } from "./timing.ts";
-import { accountName, addAccount, addressOf, CHECKED, numberIn, sent } from "./whatsapp.ts";
-import { BareClient, serveBare } from "./wire.ts";
+import { accountName, addAccount, addressOf, serveChannel } from "./whatsapp.ts";
+import { BareClient } from "./wire.ts";
 
 // Measures immediate sends while the same people have scheduled messages with the same account.
 
@@ -17,12 +17,7 @@ const DAY_MS = 86_400_000;
 
 export async function scheduled(dataDir: string, messages: number, seconds: number): Promise<Figures> {
   const arrivals = new Map<number, number>();
-  using mock = await serveBare((_, body) => {
-    const number = numberIn(body);
-    if (number === undefined) return CHECKED;
-    arrivals.set(number, performance.now());
-    return sent(number);
-  });
+  using mock = await serveChannel(arrivals);
   await using hub = await HubProcess.open(dataDir);
   await addAccount(hub, mock.url, 0);
   const account = accountName(0);

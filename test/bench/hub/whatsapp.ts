@@ -1,7 +1,7 @@
 import { createHmac } from "node:crypto";
 import type { HubProcess } from "../../hub/chaos/deployment/hub-process.ts";
 import { sample } from "./subjects.ts";
-import type { Post, Reply } from "./wire.ts";
+import { type Post, type Reply, serveBare } from "./wire.ts";
 
 // The requests and responses of WhatsApp. Accounts, people and messages are identified by numbers.
 
@@ -24,6 +24,15 @@ export const sent = (message: number): Reply => [
   200,
   `{"messaging_product":"whatsapp","messages":[{"id":"wamid.out${message}"}]}`,
 ];
+
+/** Starts a mock of WhatsApp that records when each message reaches it. */
+export const serveChannel = (arrivals: Map<number, number>): ReturnType<typeof serveBare> =>
+  serveBare((_, body) => {
+    const number = numberIn(body);
+    if (number === undefined) return CHECKED;
+    arrivals.set(number, performance.now());
+    return sent(number);
+  });
 
 /** Adds an account whose rate limits are too high to delay a message. */
 export function addAccount(hub: Pick<HubProcess, "json">, apiUrl: string, account: number) {
