@@ -17,6 +17,29 @@ export class Mutex {
   }
 }
 
+/** Runs the same work for many callers, one run at a time. Those who call during a run share the next. */
+export class SharedWork<Result> {
+  readonly #work: () => Promise<Result>;
+  readonly #running = new Mutex();
+  #next: Promise<Result> | undefined;
+
+  constructor(work: () => Promise<Result>) {
+    this.#work = work;
+  }
+
+  get isIdle(): boolean {
+    return !this.#running.isLocked;
+  }
+
+  /** Returns the result of a run that starts after this call. */
+  run(): Promise<Result> {
+    return (this.#next ??= this.#running.run(() => {
+      this.#next = undefined;
+      return this.#work();
+    }));
+  }
+}
+
 export const ignore = (): void => undefined;
 
 /** This is enough to hide the latency of a bucket, and leaves file descriptors for other work. */

@@ -1,8 +1,9 @@
-import { randomBytes } from "node:crypto";
+import { randomUUID } from "node:crypto";
 import * as fs from "node:fs";
-import { link, lstat, mkdir, open, readdir, rename, rm } from "node:fs/promises";
+import { link, lstat, mkdir, readdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { promisify } from "node:util";
+import { SharedWork } from "../concurrency.ts";
 import { type Folder, type Guard, type BackupLocation, locationError } from "./location.ts";
 
 /** A read starts small, because allocating the largest chunk takes longer than reading a small file. */
@@ -18,7 +19,7 @@ const PARTIAL = /(?<=^|\/)\.?([^/]+?)(?:\.[0-9a-f]{8})?\.partial$/;
 
 /** Each writer has its own partial file. It is hidden, so that readers of a whole folder, such as PyArrow, skip it. */
 const newPartialOf = (path: string): string =>
-  join(dirname(path), `.${basename(path)}.${randomBytes(4).toString("hex")}.partial`);
+  join(dirname(path), `.${basename(path)}.${randomUUID().slice(0, 8)}.partial`);
 
 /** Returns the final name of a partial file, or undefined for any other file. */
 export const targetOfPartial = (name: string): string | undefined =>
@@ -53,12 +54,12 @@ function plainFile(path: string): BackupLocation {
     write: async (bytes, guard) => {
       const partial = newPartialOf(path);
       try {
-        const handle = await open(partial, "wx", 0o600);
+        const descriptor = await openDescriptor(partial, "wx", 0o600);
         try {
-          for await (const chunk of bytes) await handle.writeFile(chunk);
-          await handle.sync();
+          for await (const chunk of bytes) await writeAll(descriptor, chunk);
+          await fsync(descriptor);
         } finally {
-          await handle.close();
+          await close(descriptor);
         }
         await publish(partial, path, guard);
         await syncDirectory(dirname(path));
@@ -141,7 +142,7 @@ async function listFiles(path: string): Promise<string[]> {
   try {
     const found = await readdir(path, { recursive: true, withFileTypes: true });
     const files = found.filter((each) => each.isFile());
-    return files.map(({ parentPath, name }) => relative(path, `${parentPath}/${name}`));
+    return files.map(({ parentPath, name }) => (parentPath === path ? name : relative(path, `${parentPath}/${name}`)));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
     throw locationError(`Cannot read the directory "${path}"`, error);
@@ -196,10 +197,13 @@ async function* readFile(path: string): AsyncGenerator<Uint8Array> {
   }
 }
 
-const [openDescriptor, fstat, readInto, close] = [
+/** Plain descriptors take less processor time than a `FileHandle`. */
+const [openDescriptor, fstat, readInto, writeAll, fsync, close] = [
   promisify(fs.open),
   promisify(fs.fstat),
   promisify(fs.read),
+  promisify(fs.writeFile),
+  promisify(fs.fsync),
   promisify(fs.close),
 ];
 
@@ -231,7 +235,22 @@ async function syncIfPresent(path: string): Promise<void> {
   });
 }
 
+/** The directories that are being synced. */
+const SYNCS = new Map<string, SharedWork<void>>();
+
+/** Makes the present entries of a directory durable. Concurrent callers share a sync. */
 export async function syncDirectory(path: string): Promise<void> {
-  const directory = await open(path, "r");
-  await directory.sync().finally(() => directory.close());
+  const syncs =
+    SYNCS.get(path) ??
+    new SharedWork(async () => {
+      const descriptor = await openDescriptor(path, "r");
+      // Closing a directory does no I/O, so it needs no thread.
+      await fsync(descriptor).finally(() => fs.closeSync(descriptor));
+    });
+  SYNCS.set(path, syncs);
+  try {
+    await syncs.run();
+  } finally {
+    if (syncs.isIdle) SYNCS.delete(path);
+  }
 }

@@ -1,9 +1,12 @@
-import { ReadableStream } from "node:stream/web";
 import type { Folder } from "./location.ts";
 
 /** Writes a whole file atomically. */
 export async function writeBytes(folder: Folder, path: string, bytes: Uint8Array): Promise<void> {
-  await folder.location(path).write(ReadableStream.from([bytes]));
+  await folder.location(path).write(once(bytes));
+}
+
+async function* once(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+  yield await Promise.resolve(bytes);
 }
 
 /** Reads a whole file into memory, and calls `progress` after each chunk. */

@@ -1,7 +1,7 @@
 import { op } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { InFlight } from "../../../node/contract/in-flight.ts";
-import { Mutex } from "../../../common/concurrency.ts";
+import { SharedWork } from "../../../common/concurrency.ts";
 import { type Claim, writeAsOwner } from "../../cluster/ownership.ts";
 import { isStoreFull } from "../../history/internal.ts";
 import type { Folders, Task } from "./backlog.ts";
@@ -24,9 +24,7 @@ export class Attempts {
   readonly #attempted = new InFlight<string, boolean>();
   readonly #running = new InFlight<string, true>();
   readonly #writes: Writes = new Map();
-  readonly #saving = new Mutex();
-  /** The next write. All callers of `save` share it until it starts. */
-  #nextSave: Promise<boolean> | undefined;
+  readonly #saves = new SharedWork(() => this.#save());
 
   constructor(store: KeyValueStore, folders: Folders, claim: Claim) {
     this.#store = store;
@@ -81,22 +79,23 @@ export class Attempts {
    * returns false.
    */
   save(): Promise<boolean> {
-    return (this.#nextSave ??= this.#saving.run(async () => {
-      this.#nextSave = undefined;
-      for (const [key, value] of this.#writes) if (value !== undefined) this.#attempted.set(key, true);
-      try {
-        await saveWrites(this.#store, this.#claim, this.#writes);
-        if (!this.isComplete) await writeAsOwner(this.#store, this.#claim, [op.put(this.#completeKey, "")]);
-        this.isComplete = true;
-        return true;
-      } catch (error) {
-        if (!isStoreFull(error)) throw error;
-        // A full store accepts only deletions.
-        this.isComplete = false;
-        await writeAsOwner(this.#store, this.#claim, [op.delete(this.#completeKey)]);
-        return false;
-      }
-    }));
+    return this.#saves.run();
+  }
+
+  async #save(): Promise<boolean> {
+    for (const [key, value] of this.#writes) if (value !== undefined) this.#attempted.set(key, true);
+    try {
+      await saveWrites(this.#store, this.#claim, this.#writes);
+      if (!this.isComplete) await writeAsOwner(this.#store, this.#claim, [op.put(this.#completeKey, "")]);
+      this.isComplete = true;
+      return true;
+    } catch (error) {
+      if (!isStoreFull(error)) throw error;
+      // A full store accepts only deletions.
+      this.isComplete = false;
+      await writeAsOwner(this.#store, this.#claim, [op.delete(this.#completeKey)]);
+      return false;
+    }
   }
 
   #clear(key: string): void {

@@ -1,4 +1,4 @@
-import { mapInParallel, Mutex } from "../../../common/concurrency.ts";
+import { mapInParallel, SharedWork } from "../../../common/concurrency.ts";
 import { isMoved } from "../../cluster/ownership.ts";
 import type { Failure, Message } from "../../history/internal.ts";
 import { personSlice } from "../../load/time-slices.ts";
@@ -20,8 +20,13 @@ export const isForShelf = (message: Message): boolean =>
 /** Parks messages on the shelves of their partitions, and moves them to the queues only while they may be sent. */
 export class Scheduler {
   readonly #context: Context;
-  readonly #running = new Mutex();
-  #nextRun: Promise<void> | undefined;
+  readonly #runs = new SharedWork(() =>
+    mapInParallel(this.#context.backlogs.all(), (backlog) =>
+      this.#runFor(backlog).catch((error: unknown) => {
+        if (!isMoved(error)) throw error;
+      }),
+    ),
+  );
   #released = 0;
 
   constructor(context: Context) {
@@ -53,15 +58,8 @@ export class Scheduler {
   }
 
   /** Moves messages into the queues and out of them, as the time and the states of their campaigns require. */
-  run(): Promise<void> {
-    return (this.#nextRun ??= this.#running.run(async () => {
-      this.#nextRun = undefined;
-      await mapInParallel(this.#context.backlogs.all(), (backlog) =>
-        this.#runFor(backlog).catch((error: unknown) => {
-          if (!isMoved(error)) throw error;
-        }),
-      );
-    }));
+  async run(): Promise<void> {
+    await this.#runs.run();
   }
 
   /** Returns the next step for a parked message. */
