@@ -12,6 +12,24 @@ export function compress(bytes: Uint8Array, level = 3): Buffer {
   return zstdCompressSync(bytes, options);
 }
 
+/** Creating a zstd context takes longer than encrypting and writing a value of this size. */
+const RAW_BYTES_MAX = 768;
+/** The start of a zstd frame with one segment, whose size follows in four bytes (RFC 8878, section 3.1.1). */
+const FRAME_START = [0x28, 0xb5, 0x2f, 0xfd, 0xa0];
+const RAW_HEADER_BYTES = 12;
+
+/** Returns the headers of a frame whose only block is not compressed. */
+function rawHeader(size: number): Buffer {
+  const header = Buffer.allocUnsafe(RAW_HEADER_BYTES);
+  header.set(FRAME_START);
+  header.writeUIntLE((size << 3) | 1, header.writeUInt32LE(size, FRAME_START.length), 3);
+  return header;
+}
+
+/** Returns a zstd frame. A short value is stored in it without compression, which every decoder supports. */
+export const frameOf = (bytes: Uint8Array): Buffer =>
+  bytes.length > RAW_BYTES_MAX ? compress(bytes) : Buffer.concat([rawHeader(bytes.length), bytes]);
+
 /** Decompresses a zstd frame whose size is known. It stops as soon as the frame exceeds that size. */
 export function decompress(frame: Uint8Array, size: number): Buffer {
   checkDecompressedSize(size);
@@ -22,6 +40,9 @@ export function decompress(frame: Uint8Array, size: number): Buffer {
 }
 
 export function decompressUpTo(frame: Uint8Array, limit: number, chunkSize = constants.Z_DEFAULT_CHUNK): Buffer {
+  const size = frame.length - RAW_HEADER_BYTES;
+  if (size >= 0 && size <= Math.min(limit, RAW_BYTES_MAX) && rawHeader(size).compare(frame, 0, RAW_HEADER_BYTES) === 0)
+    return Buffer.from(frame.subarray(RAW_HEADER_BYTES));
   try {
     return zstdDecompressSync(frame, { maxOutputLength: Math.max(1, limit), chunkSize });
   } catch (cause) {

@@ -4,9 +4,10 @@ import { encrypt } from "../keys/cipher.ts";
 import type { FileFormat } from "../keys/file-formats.ts";
 import { messageOf, type Row } from "../model/row.ts";
 import { contentColumns, publicColumns, schemaOf } from "./columns.ts";
-import { compress } from "./compression.ts";
+import { compress, frameOf } from "./compression.ts";
 import { completeFooter, footerEntries } from "./footer.ts";
 import { blockPurpose, checkFileSize } from "./format.ts";
+import { finishFile } from "./metadata.ts";
 import { encodePayload, type Entry, entryOf } from "./payload.ts";
 import { BLOCK_ROWS, summarize } from "./summary.ts";
 
@@ -42,6 +43,8 @@ const COMPACT: Readonly<Record<string, Partial<ColumnSource>>> = {
 const COMPRESSED_CHARACTERS_MIN = 512;
 /** Integers compress so well that they count for more than their 8 bytes. */
 const INTEGER_CHARACTERS = 32;
+/** With fewer rows, statistics take longer to read than the values. Only the time keeps them, for queries over a period. */
+const STATISTICS_ROWS_MIN = 16;
 
 function compact(column: ColumnSource): ColumnSource {
   let characters = 0;
@@ -49,7 +52,10 @@ function compact(column: ColumnSource): ColumnSource {
   const lengthOf = (value: unknown): number =>
     typeof value === "string" ? value.length : value === null ? 0 : otherLength;
   const isLong = column.data.some((value) => (characters += lengthOf(value)) >= COMPRESSED_CHARACTERS_MIN);
-  return { ...column, ...COMPACT[column.name], ...(!isLong && { codec: "UNCOMPRESSED" }) };
+  Object.assign(column, COMPACT[column.name]);
+  if (!isLong) column.codec = "UNCOMPRESSED";
+  if (column.data.length < STATISTICS_ROWS_MIN && column.name !== "time") column.statistics = false;
+  return column;
 }
 
 /** Encodes one file. All its rows belong to one person, so compression never mixes the messages of two. */
@@ -73,7 +79,7 @@ export function encodeFile(
     if (at % BLOCK_ROWS > 0) return null;
     const payload = encodePayload(entries.slice(at, at + BLOCK_ROWS));
     payloads.push(payload.length);
-    return encrypt(key, blockPurpose(name, at / BLOCK_ROWS), compress(payload));
+    return encrypt(key, blockPurpose(name, at / BLOCK_ROWS), frameOf(payload));
   };
   const encrypted = (): ColumnSource => ({
     name: "encrypted",
@@ -90,7 +96,7 @@ export function encodeFile(
   const bytes = rows.reduce((sum, { json }) => sum + Buffer.byteLength(json), 0);
   const marks = rows.map(({ mark }) => mark);
   const summary = { ...summarize(messages, bytes, marks), ...(payloads.length > 0 && { payloads }) };
-  const buffer = new ByteWriter();
+  const buffer = new ByteWriter(4096);
   const writer = new ParquetWriter({
     writer: buffer,
     schema: schemaOf(columns),
@@ -99,9 +105,9 @@ export function encodeFile(
     // The lowest level is also the best for random ids, where higher levels find matches that save no space.
     compressors: { ZSTD: (page) => compress(page, 1) },
   });
-  // Both calls are synchronous for a buffer.
+  // The call is synchronous for a buffer.
   void writer.write({ columnData: format === 1 ? columns : columns.map(compact), rowGroupSize: BLOCK_ROWS });
-  void writer.finish();
+  finishFile(writer);
   checkFileSize(writer.row_groups, payloads);
   const file = Buffer.from(buffer.getBuffer());
   completeFooter(file, format, key);

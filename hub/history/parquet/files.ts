@@ -2,6 +2,7 @@ import { LRUCache } from "lru-cache";
 import { readBytes, writeBytes } from "../../../common/objects/folder-bytes.ts";
 import { type Folder, isMissing } from "../../../common/objects/location.ts";
 import { ConcordError } from "../../../common/errors.ts";
+import { afterPolling } from "../../../common/event-loop.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import { Lanes } from "../../load/lanes.ts";
 import { fitted, MEMORY_BYTES } from "../../load/memory.ts";
@@ -36,6 +37,8 @@ export class ParquetFiles {
   readonly #loads = new Lanes(MEMORY_BYTES);
   readonly #summaries = new Cache<Summary>((summary) => summary.memoryBytes);
   readonly #contents = new Cache<ParquetFile>(({ summary: { size } }) => 10_000 + 2 * size.bytes + 200 * size.rows);
+  /** The small files that a read of their footer has just returned whole. A read of their rows often follows at once. */
+  readonly #undecoded = new Map<string, Buffer>();
 
   constructor(folder: Folder) {
     this.#folder = folder;
@@ -56,6 +59,10 @@ export class ParquetFiles {
         // A conversion can replace the file between two reads, so each one is checked for the whole footer.
         for (let bytes = FOOTER_GUESS_BYTES; ;) {
           const end = await readEnd(bytes);
+          if (end.length < bytes) {
+            this.#undecoded.set(path, end);
+            void afterPolling().then(() => this.#undecoded.delete(path));
+          }
           if (end.length < bytes || footerBytes(end) <= bytes) return readSummary(end, file.name, key.cipher);
           bytes = footerBytes(end);
         }
@@ -70,9 +77,10 @@ export class ParquetFiles {
   content(key: PersonKey, { name }: StoredFile): Promise<ParquetFile> {
     const path = pathOf(key, name);
     return this.#contents.get(path, async () => {
+      const known = this.#undecoded.get(path);
       const read = async (): Promise<ParquetFile> =>
         new ParquetFile(
-          await this.#watchdog.watch((progress) => readBytes(this.#folder, path, progress)),
+          known ?? (await this.#watchdog.watch((progress) => readBytes(this.#folder, path, progress))),
           name,
           key.cipher,
           (cause) => this.#errorOf(path, cause),
@@ -147,6 +155,7 @@ export class ParquetFiles {
   }
 
   #uncache(path: string): void {
+    this.#undecoded.delete(path);
     this.#summaries.delete(path);
     this.#contents.delete(path);
   }

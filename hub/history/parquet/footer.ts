@@ -1,10 +1,11 @@
 import type { KeyObject } from "node:crypto";
 import { crc32 } from "node:zlib";
-import type { FileMetaData, KeyValue } from "hyparquet";
+import type { KeyValue } from "hyparquet";
+import { readVarInt } from "hyparquet/src/thrift.js";
 import { ConcordError } from "../../../common/errors.ts";
 import { decryptBytes, encrypt } from "../keys/cipher.ts";
 import type { FileFormat } from "../keys/file-formats.ts";
-import { checkDecompressedSize, compress, DECOMPRESSED_BYTES_MAX, decompressUpTo } from "./compression.ts";
+import { checkDecompressedSize, DECOMPRESSED_BYTES_MAX, decompressUpTo, frameOf } from "./compression.ts";
 import type { SummaryJson } from "./summary.ts";
 
 // Writes and checks Concord's entries in a file's footer, which docs/reference/hub-files.md describes.
@@ -31,7 +32,7 @@ const summaryPurpose = (name: string, format: FileFormat): string =>
 export function footerEntries(name: string, format: FileFormat, summary: SummaryJson, key: KeyObject): KeyValue[] {
   const json = Buffer.from(JSON.stringify(summary));
   checkDecompressedSize(json.length);
-  const encrypted = encrypt(key, summaryPurpose(name, format), format === 1 ? json : compress(json));
+  const encrypted = encrypt(key, summaryPurpose(name, format), format === 1 ? json : frameOf(json));
   return [
     { key: FORMAT, value: String(format) },
     { key: SUMMARY, value: encrypted.toString("base64") },
@@ -73,12 +74,19 @@ export function checkSignature(file: Buffer, key: KeyObject): void {
     throw new Error("its signature does not match");
 }
 
+/** Reads the format and the summary from the end of a file, without decoding the rest of its footer. */
 export function readFooter(
-  { key_value_metadata: entries }: FileMetaData,
+  end: Buffer,
   name: string,
   key: KeyObject,
 ): { readonly format: FileFormat; readonly summary: SummaryJson } {
-  const entry = (entryName: string): string => entries?.find((each) => each.key === entryName)?.value ?? "";
+  const entry = (entryName: string): string => {
+    const at = end.lastIndexOf(entryName);
+    if (at < 0) return "";
+    const reader = { view: new DataView(end.buffer, end.byteOffset, end.length), offset: at + entryName.length + 1 };
+    const length = readVarInt(reader);
+    return end.toString("latin1", reader.offset, reader.offset + length);
+  };
   if (Number(entry(FORMAT)) > NEWEST_FORMAT)
     throw new ConcordError(
       "CONCORD_DATA_NEWER",

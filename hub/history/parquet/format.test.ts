@@ -97,6 +97,12 @@ describe.each([true, false])("with isEncrypted: %s", (isEncrypted) => {
   });
 });
 
+test("text that looks like an entry of the footer is not taken for one", async () => {
+  const fields = { conversation: "concord.format\x18\x019", text: "concord.summary\x18\x01A" };
+  const rows = Array.from({ length: 20 }, (_, at) => rowOf(message(at + 1, fields), undefined));
+  expect(await read(encodeFile(NAME, rows, { key, format: 2, isEncrypted: false }))).toEqual(rows);
+});
+
 test("a file of format 2 is tied to its name and its person, and must be whole", () => {
   const file = encodeFile(NAME, SAMPLES["unusual values"]!, { key, format: 2, isEncrypted: true });
   expect(() => new ParquetFile(file, "1-9-10.parquet", key)).toThrow("belongs to another file");

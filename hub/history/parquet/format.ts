@@ -27,7 +27,7 @@ export function checkFileSize(groups: readonly RowGroup[], payloads: readonly nu
 /** Reads the summary from the end of a file, which must include the whole footer. */
 export function readSummary(end: Buffer, name: string, key: KeyObject): Summary {
   if (footerBytes(end) > end.length) throw new Error("it is shorter than its footer");
-  const { summary, format } = readFooter(parquetMetadata(arrayBufferOf(end)), name, key);
+  const { summary, format } = readFooter(end, name, key);
   return new Summary(summary, format);
 }
 
@@ -54,7 +54,7 @@ export class ParquetFile {
     checkChecksum(file);
     this.bytes = arrayBufferOf(file);
     this.metadata = parquetMetadata(this.bytes);
-    const { format, summary } = readFooter(this.metadata, name, key);
+    const { format, summary } = readFooter(file, name, key);
     this.#payloads = summary.payloads ?? [];
     if (format > 1) {
       checkSignature(file, key);

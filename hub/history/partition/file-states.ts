@@ -123,9 +123,15 @@ export class FileStates {
 
 const NO_FILES: FileState = { files: [], gaps: [] };
 
-const isSaved = (person: Person): boolean =>
-  person.key?.profile === person.key?.savedProfile &&
-  JSON.stringify(fileStateOf(person)) === JSON.stringify(person.key?.fileState ?? NO_FILES);
+function isSaved(person: Person): boolean {
+  const saved = person.key?.fileState ?? NO_FILES;
+  if (person.key?.profile !== person.key?.savedProfile || person.keptActivity?.changed !== saved.activity?.changed)
+    return false;
+  const state = fileStateOf(person);
+  // These are usually the very objects that were loaded or saved, which need not be serialized.
+  if (state.activity === saved.activity && state.gaps === saved.gaps) return state.files.join() === saved.files.join();
+  return JSON.stringify(state) === JSON.stringify(saved);
+}
 
 /**
  * Returns the file state to save. It names the last file, which ends the range of positions, and the most recently
