@@ -61,27 +61,30 @@ export class Flusher implements FlushControl {
   }
 
   /** Returns whether `admit` could make a write wait. */
-  isBehind({ writer, pressure }: Partition): boolean {
-    return writer.offset - writer.durableEnd.offset > UNSYNCED_BYTES || pressure >= BUSY.pressureMax;
+  isBehind(partition: Partition, person?: Person): boolean {
+    const { writer } = partition;
+    return (
+      writer.offset - writer.durableEnd.offset > UNSYNCED_BYTES || partition.pressureFor(person) >= BUSY.pressureMax
+    );
   }
 
   /** Resolves when the partition can accept a write. With `person`, it also considers that person's backlog. */
   async admit(partition: Partition, person?: Person, isBulk = false): Promise<void> {
     const { writer } = partition;
     if (writer.offset - writer.durableEnd.offset > UNSYNCED_BYTES) await writer.durable.catch(ignore);
-    while (partition.isRunning && partition.pressure >= BUSY.pressureMax) {
+    while (partition.isRunning && partition.pressureFor(person) >= BUSY.pressureMax) {
       this.#relieve(partition);
       const [oldest] = partition.retaining;
       const cause = oldest && this.#failures.get(oldest);
       const isHeldEarly = isBulk || (person !== undefined && isBusy(person));
-      if (partition.pressure < PRESSURE_MAX && (cause !== undefined || !isHeldEarly)) return;
+      if (partition.pressureFor(person) < PRESSURE_MAX && (cause !== undefined || !isHeldEarly)) return;
       if (cause !== undefined)
         throw new ConcordError(
           "CONCORD_UNHEALTHY",
           "The history cannot write its files, and too many changes are waiting. Check the storage, then try again",
           { cause },
         );
-      if (person !== undefined && isBystander(person)) return;
+      if (!isBulk && person !== undefined && isBystander(person)) return;
       const progress = this.#progress.get(partition) ?? Promise.withResolvers();
       this.#progress.set(partition, progress);
       await progress.promise;
@@ -130,7 +133,7 @@ export class Flusher implements FlushControl {
       (tail.copies.length > 0 && since(lastChangeMs) >= RETRY_MS) ||
       (tail.rows.size > 0 && since(lastChangeMs) >= flushAfterMs) ||
       since(needs?.timeMs ?? nowMs) >= Math.max(OLDEST_CHANGE_MS, flushAfterMs) ||
-      this.#abandoned(person, nowMs).length > 0
+      (tail.open.size > 0 && this.#abandoned(person, nowMs).length > 0)
     );
   }
 

@@ -4,7 +4,7 @@ import type { Person } from "./person.ts";
 /** The part of the `Flusher` that writes use. It moves their changes into files. */
 export interface FlushControl {
   /** Returns whether a partition has so many unflushed changes that writes must call `admit`. */
-  isBehind(partition: Partition): boolean;
+  isBehind(partition: Partition, person?: Person): boolean;
   /** Resolves when a write may go ahead. */
   admit(partition: Partition, person?: Person, isBulk?: boolean): Promise<void>;
   /** Starts a flush if the write has made one due. */

@@ -151,14 +151,24 @@ export class Partition {
 
   /** Above 1, the oldest people must be flushed early. */
   get pressure(): number {
+    const byPeople = (this.#waiting.size / WAITING_PEOPLE) * this.services.hubs.ownership.claims.size;
+    return Math.max(byPeople, this.journalPressure);
+  }
+
+  /** The part of the pressure that comes from the size of the journal. */
+  get journalPressure(): number {
     const { space, hubs } = this.services;
     const [oldest] = this.retaining;
     const share = Math.max(
       this.journalBytes / fitted(JOURNAL_BYTES),
       (this.newBytes - (oldest?.needs?.newBytes ?? this.newBytes)) / space.journalBytes,
-      this.#waiting.size / WAITING_PEOPLE,
     );
     return share * hubs.ownership.claims.size;
+  }
+
+  /** Returns the pressure that a write would add to. A person who waits for a flush already adds only to the journal. */
+  pressureFor(person: Person | undefined): number {
+    return person !== undefined && this.#waiting.has(person) ? this.journalPressure : this.pressure;
   }
 
   checkRunning(): void {

@@ -78,7 +78,10 @@ export class Runner {
   /** Applies backpressure to bulk work while flushes are behind. It waits at a lower pressure than ordinary writes. */
   admitBulk(pseudonym: string): Promise<void> | undefined {
     const partition = this.#people.ifRunning(this.#people.services.hubs.partitionOf(pseudonym));
-    return partition && this.#flusher.isBehind(partition) ? this.#flusher.admit(partition, undefined, true) : undefined;
+    const person = partition?.peek(pseudonym);
+    return partition && this.#flusher.isBehind(partition, person)
+      ? this.#flusher.admit(partition, person, true)
+      : undefined;
   }
 
   /**
@@ -134,7 +137,12 @@ export class Runner {
         if (kind === "read") await person.settled();
         return result;
       }
-      if (person.admitting.isLocked || isBurst(person) || partition.mayBeFull || this.#flusher.isBehind(partition))
+      if (
+        person.admitting.isLocked ||
+        isBurst(person) ||
+        partition.mayBeFull ||
+        this.#flusher.isBehind(partition, person)
+      )
         await this.#admit(person);
       const startOffset = partition.writer.offset;
       let result: Result;

@@ -12,7 +12,7 @@ test("when flushes fall behind, busy people wait before the others do", async ()
   const busy = await engine.runner.use(engine.pseudonymOf("busy0"), (person) => Promise.resolve(person));
   const flushing = Promise.withResolvers<undefined>();
   void busy.filing.run(() => flushing.promise);
-  vi.spyOn(busy.partition, "pressure", "get").mockReturnValue(1.75);
+  vi.spyOn(busy.partition, "journalPressure", "get").mockReturnValue(1.75);
 
   const order: string[] = [];
   const write = (name: string) => engine.append(name, [{ text: "b" }]).then(() => order.push(name));
@@ -29,7 +29,7 @@ test("when flushes fall behind, a campaign waits and a reply does not", async ()
   const queued = await rig.send("1", "Offer", { campaign: "spring" });
   const flushes = rig.storage.hold(/^folder\.write/);
   const { partition } = await rig.engine.runner.use(rig.engine.pseudonymOf("shop:1"), (person) => person);
-  using pressure = vi.spyOn(partition, "pressure", "get").mockReturnValue(1.75);
+  using pressure = vi.spyOn(partition, "journalPressure", "get").mockReturnValue(1.75);
   using admitted = vi.spyOn(rig.engine.runner, "admitBulk");
 
   await rig.delivery.campaigns.setState("spring", "active");
@@ -40,6 +40,23 @@ test("when flushes fall behind, a campaign waits and a reply does not", async ()
   pressure.mockReturnValue(0);
   flushes.release();
   for (const message of [queued, await added]) await rig.reached("sent", message);
+});
+
+test("when too many people wait for a flush, their own messages are still sent", async () => {
+  const rig = await TestDelivery.open();
+  await rig.reached("sent", await rig.send("busy", "a".repeat(4000), { campaign: "spring" }));
+  const flushes = rig.storage.hold(/^folder\.write/);
+  const { partition } = await rig.engine.runner.use(rig.engine.pseudonymOf("shop:busy"), (person) => person);
+  using pressure = vi.spyOn(partition, "pressure", "get").mockReturnValue(1.75);
+
+  const added = rig.send("new", "Offer", { campaign: "spring" });
+  await flushes.reached;
+  await rig.reached("sent", await rig.send("busy", "Reply"));
+  await rig.reached("sent", await rig.send("busy", "Offer", { campaign: "spring" }));
+  expect(await rig.history("shop:new")).toEqual([]);
+  pressure.mockReturnValue(0);
+  flushes.release();
+  await rig.reached("sent", await added);
 });
 
 test("a partition whose writers wait is flushed before the people who are only due", async () => {
@@ -58,7 +75,7 @@ test("a partition whose writers wait is flushed before the people who are only d
   for (const person of people) person.needs = { ...person.needs!, timeMs: 0 };
   await flushes.reached;
 
-  vi.spyOn(last.partition, "pressure", "get").mockImplementation(() => (last.files.length === 0 ? 9 : 0));
+  vi.spyOn(last.partition, "journalPressure", "get").mockImplementation(() => (last.files.length === 0 ? 9 : 0));
   const written = rig.engine.append(urgent, [{ text: "b" }]);
   await expect.poll(() => last.admitting.isLocked).toBe(true);
   flushes.release();
