@@ -26,10 +26,20 @@ async function fill(directory: string, people: number): Promise<void> {
 
 export async function sqlOverAll(directory: string, people: number): Promise<Figures> {
   await fill(directory, people);
+  const [cold, started] = [await queries(directory, people, false), await queries(directory, people, true)];
+  return {
+    "first query (ms)": started.firstMs,
+    "second query (ms)": started.secondMs,
+    "first query, while the directory loads (ms)": cold.firstMs,
+  };
+}
+
+async function queries(directory: string, people: number, awaitsDirectory: boolean) {
   await using history = await openHistory(directory, true);
+  if (awaitsDirectory) await history.people({ waiting: true });
   const query = async (): Promise<void> => {
     const { rows } = await history.sqlAll(QUERY, [], { since: daysAgo(7) });
     assert.deepEqual(rows, [{ messages: (people / 10) * RECENT_MESSAGES, people: people / 10 }]);
   };
-  return { "first query (ms)": await timed(query), "second query (ms)": await timed(query) };
+  return { firstMs: await timed(query), secondMs: await timed(query) };
 }

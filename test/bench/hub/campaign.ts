@@ -12,6 +12,7 @@ import { BareClient } from "./wire.ts";
 const ACTIVE_PEOPLE = 1000;
 const BATCH = 500;
 const REPLY_INTERVAL_MS = 50;
+const SHORT_SHUTDOWN = "--closing-flush=500ms";
 const RATE = "messages/s, with their flushes";
 
 /** Sends numbered messages through a hub, and records when each reaches the channel. */
@@ -111,11 +112,13 @@ export async function campaigns(dataDir: string, people: number, seconds: number
   await hub.start();
   await warmUp();
   const second = await campaign("summer");
-  await sends.campaign("autumn", people / 5);
-  const shutdownMs = await timed(() => hub.stop("SIGTERM"));
-  return {
-    "active people": active,
-    "new people": first,
-    "known people": { ...second, "shutdown after a campaign to a fifth of them (s)": shutdownMs / 1000 },
+  const shutdownAfter = async (name: string): Promise<number> => {
+    await sends.campaign(name, people / 5);
+    return (await timed(() => hub.stop("SIGTERM"))) / 1000;
   };
+  second["shutdown after a campaign to a fifth of them (s)"] = await shutdownAfter("autumn");
+  hub.words.push(SHORT_SHUTDOWN);
+  await hub.start();
+  second[`the same, with ${SHORT_SHUTDOWN} (s)`] = await shutdownAfter("winter");
+  return { "active people": active, "new people": first, "known people": second };
 }

@@ -24,6 +24,8 @@ export interface Durations {
 
 const PEOPLE = 1000;
 const STEADY_PER_SECOND = 500;
+/** At this rate, a message is complete before the next one starts. */
+const LONE_PER_SECOND = 100;
 
 const addressAt = (index: number): string => addressOf(index % PEOPLE);
 const outgoing = (index: number) => ({ account: accountName(0), to: addressAt(index), text: sample(index).text });
@@ -102,7 +104,7 @@ export async function traffic(
   const base = { count, server: total(cpuSecondsOf), load: cpuSecondsOf(process.pid) };
   const ms = await timed(() => saturate(forSeconds(seconds)));
   const microseconds = (cpuSeconds: number): number => (1e6 * cpuSeconds) / (count - base.count);
-  return {
+  const figures = {
     [RATE]: (1000 * (count - base.count)) / ms,
     [PROCESSOR_TIME]: microseconds(total(cpuSecondsOf) - base.server),
     "the same for the load and the mock (µs)": microseconds(cpuSecondsOf(process.pid) - base.load),
@@ -114,4 +116,9 @@ export async function traffic(
     }),
     "requests that got a 503": shed,
   };
+
+  const cpuSeconds = total(cpuSecondsOf);
+  const { length } = await openLoop(LONE_PER_SECOND, seconds, post);
+  await arrived(arrivals, count);
+  return { ...figures, "CPU time of a lone message (µs)": (1e6 * (total(cpuSecondsOf) - cpuSeconds)) / length };
 }
