@@ -37,6 +37,7 @@ export interface HubSettings extends StoreSettings, KafkaFlags {
   readonly proxy?: string;
   readonly history?: string;
   readonly flushAfter: number;
+  readonly closingFlush?: number;
   readonly keepHistory?: number;
   readonly encryption: "on" | "off";
   readonly encryptionKeyFile?: string;
@@ -127,6 +128,7 @@ export async function startHub(
         openKafka,
         abandonJournal: settings.abandonJournal,
         flushAfterMs: settings.flushAfter,
+        closingFlushMs: settings.closingFlush,
         keepHistoryMs: settings.keepHistory,
       },
       isShared,

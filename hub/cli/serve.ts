@@ -97,6 +97,12 @@ export function addServerOptions(command: Command): void {
     option("--data-dir <path>", "directory for the store, history, audit log and key", TEXT, DATA_DIR_DEFAULT),
     option("--history <path>", "another directory for the history, or s3://<bucket>/<prefix>", TEXT),
     option("--flush-after <duration>", "idle time before a person's changes are written to Parquet", DURATION, "5m"),
+    option(
+      "--closing-flush <duration>",
+      "time that a shutdown spends on flushes; the rest stays in the journal",
+      DURATION,
+      "10s",
+    ),
     option("--keep-history <duration>", "delete messages older than this, such as 730d", DURATION),
     choice("--encryption <mode>", "encrypt stored messages with a key for each person", ["on", "off"], "on"),
     option("--encryption-key-file <path>", "file with the key that encrypts people's keys", TEXT),

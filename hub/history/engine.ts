@@ -48,9 +48,6 @@ import { Runner } from "./partition/runner.ts";
 import * as schema from "./model/schema.ts";
 import { SqlRunner } from "./sql/runner.ts";
 
-/** Changes that are not flushed in this time stay in the journal until the next start. */
-const CLOSING_FLUSH_MS = 10_000;
-
 /** Runs a history in this process. It checks arguments, and passes each operation to the person's owner. */
 export class Engine implements Backend {
   readonly hubs: Hubs;
@@ -376,7 +373,7 @@ export class Engine implements Backend {
   }
 
   async #close(): Promise<void> {
-    const { feeds } = this.#people.services;
+    const { feeds, settings } = this.#people.services;
     this.#stopping.abort();
     this.#followers.close();
     this.#broadcast.close();
@@ -387,7 +384,7 @@ export class Engine implements Backend {
     // The journal has whatever cannot be flushed now, and the failure is in the log.
     await this.#people
       .allRunning()
-      .then((partitions) => this.#flusher.flushAll(partitions, Date.now() + CLOSING_FLUSH_MS))
+      .then((partitions) => this.#flusher.flushAll(partitions, Date.now() + settings.closingFlushMs))
       .catch(ignore);
     await this.#people.stop();
     await this.#parts[Symbol.asyncDispose]();

@@ -30,6 +30,8 @@ export interface OpenOptions {
   readonly sync?: boolean | undefined;
   /** A person's changes are written to Parquet after this much time without another. @default 5 minutes */
   readonly flushAfterMs?: number | undefined;
+  /** `close` flushes for at most this long. Other changes stay in the journal until the next start. @default 10 seconds */
+  readonly closingFlushMs?: number | undefined;
   /** An open message becomes `interrupted` after this much time without a change. @default 10 minutes */
   readonly interruptAfterMs?: number | undefined;
   /** Messages whose `time` is older than this are removed. @default forever */
@@ -53,6 +55,7 @@ export interface Settings {
   readonly partitions: number;
   readonly sync: boolean;
   readonly flushAfterMs: number;
+  readonly closingFlushMs: number;
   readonly interruptAfterMs: number;
   readonly keepHistoryMs: number;
 }
@@ -82,6 +85,7 @@ const RULES: Readonly<Record<keyof OpenOptions, Rule>> = {
   ],
   sync: FLAG,
   flushAfterMs: DURATION,
+  closingFlushMs: DURATION,
   interruptAfterMs: DURATION,
   keepHistoryMs: DURATION,
   logger: having("an object with debug, info, warn and error", "error"),
@@ -112,6 +116,7 @@ export function settingsOf(options: OpenOptions): Settings {
     partitions: options.partitions ?? 16,
     sync: options.sync ?? true,
     flushAfterMs: options.flushAfterMs ?? 5 * 60_000,
+    closingFlushMs: options.closingFlushMs ?? 10_000,
     interruptAfterMs: options.interruptAfterMs ?? 10 * 60_000,
     keepHistoryMs: options.keepHistoryMs ?? Infinity,
   };

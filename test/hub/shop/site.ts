@@ -91,6 +91,7 @@ export class Site implements AsyncDisposable {
   #member: Store.Concord | undefined;
   #generation = 0;
   #calls = 0;
+  #starts = 0;
 
   private constructor(product: Product, deployment: Deployment) {
     this.product = product;
@@ -178,6 +179,8 @@ export class Site implements AsyncDisposable {
       prefix: PREFIX,
       partitions: PARTITIONS,
       flushAfter: 300_000,
+      // Every second shutdown leaves its changes in the journal.
+      closingFlush: this.#starts++ % 2 === 0 ? 10_000 : Number.MIN_VALUE,
       keepHistory: KEEP_MS,
       personRate: 0,
       dataDir: this.#dataDir,
