@@ -23,10 +23,16 @@ export function loadEtcdServices(): EtcdServices {
   loaded ??= Object.fromEntries(
     Object.entries(PACKAGE_OF).map(([name, from]) => [
       name,
-      serviceDefinition(types().lookupService(`${from}.${name}`)),
+      serviceDefinition(`${from}.${name}`, describeService(`${from}.${name}`), types),
     ]),
   ) as EtcdServices;
   return loaded;
+}
+
+function describeService(fullName: string): protobuf.IService {
+  let found: protobuf.INamespace | undefined = rpc as object;
+  for (const name of fullName.split(".")) found = found?.nested?.[name];
+  return found as protobuf.IService;
 }
 
 let root: protobuf.Root | undefined;

@@ -20,17 +20,26 @@ export type ServiceDefinition = Readonly<Record<string, MethodDefinition>>;
 /** Decodes 64-bit numbers as decimal strings and enums by name, fills in defaults, and names the set oneof field. */
 const FORM: protobuf.IConversionOptions = { longs: String, enums: String, defaults: true, oneofs: true };
 
-/** Message codecs are generated on first use, because most methods are never called. */
-export function serviceDefinition(service: protobuf.Service): ServiceDefinition {
-  const methods = service.methodsArray.map((method): [string, MethodDefinition] => {
-    const type = (name: string): protobuf.Type => service.parent?.lookupType(name) ?? service.lookupType(name);
-    const { name, requestType, responseType, requestStream = false, responseStream = false } = method;
+/** Message types and their codecs are built on first use, because most methods are never called. */
+export function serviceDefinition(
+  fullName: string,
+  service: protobuf.IService,
+  root: () => protobuf.Root,
+): ServiceDefinition {
+  const type = (name: string): protobuf.Type => (root().lookupService(fullName).parent ?? root()).lookupType(name);
+  const methods = Object.entries(service.methods).map(([name, method]): [string, MethodDefinition] => {
+    let requestType: protobuf.Type | undefined;
+    let responseType: protobuf.Type | undefined;
     const definition: MethodDefinition = {
-      path: `/${service.fullName.slice(1)}/${name}`,
-      requestStream,
-      responseStream,
-      requestType: type(requestType),
-      responseType: type(responseType),
+      path: `/${fullName}/${name}`,
+      requestStream: method.requestStream ?? false,
+      responseStream: method.responseStream ?? false,
+      get requestType() {
+        return (requestType ??= type(method.requestType));
+      },
+      get responseType() {
+        return (responseType ??= type(method.responseType));
+      },
       requestSerialize: (request) => serialize(definition.requestType, request),
       requestDeserialize: (bytes) => deserialize(definition.requestType, bytes),
       responseSerialize: (response) => serialize(definition.responseType, response),

@@ -31,7 +31,7 @@ export function codecOf(
   definition: Definition,
   limits: { readonly maxRequestBytes: number; readonly maxTxnOps: number } = { maxRequestBytes: 0, maxTxnOps: 0 },
 ): Codec {
-  const uncountedBytes = FLAT.includes(definition.requestType.name) ? SMALL_MESSAGE_BYTES : UNCOUNTED_BYTES;
+  const uncountedBytes = FLAT.includes(definition.path) ? SMALL_MESSAGE_BYTES : UNCOUNTED_BYTES;
   return {
     ...messageCodec(definition),
     fieldsMax: () => fieldsMaxFor(limits.maxRequestBytes, limits.maxTxnOps),
@@ -48,8 +48,8 @@ export function codecOf(
 
 /** A message this short cannot have enough fields to matter. */
 const UNCOUNTED_BYTES = 128;
-/** These have no repeated or nested fields, so they decode to one object however many fields they have. */
-const FLAT = ["PutRequest", "RangeRequest", "DeleteRangeRequest"];
+/** The requests of these methods have no repeated or nested fields, so each decodes to a single object. */
+const FLAT = ["Put", "Range", "RangeStream", "DeleteRange"].map((name) => `/etcdserverpb.KV/${name}`);
 
 function messageCodec(definition: Definition): Codec {
   switch (definition.path) {
