@@ -12,6 +12,9 @@ const TRIES = 4;
  * later) fails if the others have not noticed the loss yet or have a longer log, and simultaneous campaigns split the
  * vote. Both cases are retried soon, unless another member leads or campaigns by then, so that a failover does not have
  * to wait for an election timeout.
+ *
+ * A member also searches when it starts, because all members may have restarted. If there is a leader, the others ignore
+ * the pre-votes.
  */
 export class LeaderSearch {
   readonly #core: RaftCore;

@@ -184,6 +184,7 @@ export class Replica {
     const { voters } = this.#core.status().configuration;
     // A sole voter need not wait for an election timeout.
     if (voters.length === 1 && voters[0] === this.memberId) this.#core.step({ type: "campaign" });
+    else this.#leaderSearch.start();
     this.schedule();
   }
 

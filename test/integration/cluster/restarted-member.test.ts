@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import type { Outcome } from "../../../node/machine/commands.ts";
 import type { MembershipResponse } from "../../../node/runtime/replica/membership-requests.ts";
+import { TICK_MS } from "../../../node/runtime/constants.ts";
 import { ConcordNode } from "../../../node/runtime/node.ts";
 import type { Settled } from "../../../node/runtime/settled.ts";
 import { ValueCompression } from "../../../node/runtime/value-compression.ts";
@@ -89,6 +90,24 @@ describe("a restarted member does not mistake a response to its previous process
     expect(early).toBeUndefined();
     expect(result).toMatchObject({ ok: false, error: { code: "CONCORD_MEMBER_NOT_FOUND" } });
   });
+});
+
+test("members that all restart elect a leader within less than an election timeout", () => {
+  const deadline = cluster.clock.now + leader.replica.core.electionTimeoutTicks * TICK_MS;
+  for (const member of cluster.members) member.restart();
+  cluster.until(() => cluster.members.some(({ leads }) => leads));
+  expect(cluster.clock.now).toBeLessThan(deadline);
+});
+
+test("a restarted follower that campaigns before it hears from the leader does not depose it", () => {
+  const { term } = leader.replica.core;
+  leader.holds = (_, to) => to === follower.id;
+  follower.restart();
+  cluster.until(() => follower.member.replica?.core.role === "preCandidate");
+  cluster.runFor(TIMEOUT_MS);
+  leader.release();
+  cluster.until(() => follower.isRunning);
+  expect(follower.replica.status).toMatchObject({ term, leader: leader.id });
 });
 
 // Such an error can be a full disk. A member that waited for a successor would never exit, and so never restart.
