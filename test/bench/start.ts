@@ -1,4 +1,4 @@
-import { rmSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { type LocalMember, memberArguments } from "../../node/cli/local-cluster.ts";
@@ -10,7 +10,6 @@ import { quantile } from "../support/quantile.ts";
 import { until } from "../support/wait.ts";
 import { etcdBinary, positiveInteger } from "./command-line.ts";
 import { etcdArguments } from "./subjects.ts";
-import { cpuSecondsOf } from "./system.ts";
 
 // Measures start and stop times of commands and members. It alternates with etcd, if that is installed.
 
@@ -48,6 +47,12 @@ if (etcd !== undefined)
     put: (endpoint) => [join(dirname(etcd), "etcdctl"), `--endpoints=${endpoint}`, "put", "k", "v"],
   });
 
+/** Each ratio divides the first row's median by the second's. */
+const RATIOS = [
+  ["a member: CPU time until then, ms", "empty Node.js: CPU time, ms"],
+  ["next put, ms", "empty Node.js, ms"],
+] as const;
+
 const rows = new Map<string, Map<string, number[]>>();
 for (let round = 0; round < positiveInteger(values, "rounds"); round += 1) {
   for (const program of programs) {
@@ -55,6 +60,7 @@ for (let round = 0; round < positiveInteger(values, "rounds"); round += 1) {
       const row = rows.get(what) ?? new Map<string, number[]>();
       rows.set(what, row.set(program.name, [...(row.get(program.name) ?? []), figure]));
     };
+    if (program.name === "Concord") await measureEmptyNode(add);
     add("version, ms", await commandMs(program.version));
     await measureMembers(program, 1, add);
     await measureMembers(program, 3, add);
@@ -63,6 +69,27 @@ for (let round = 0; round < positiveInteger(values, "rounds"); round += 1) {
 const names = programs.map(({ name }) => name);
 print(["median (min to max)", ...names]);
 for (const [what, row] of rows) print([what, ...names.map((name) => spread(row.get(name) ?? []))]);
+for (const labels of RATIOS) {
+  const [ours = NaN, empty = NaN] = labels.map((label) => quantile(rows.get(label)?.get("Concord") ?? [], 0.5));
+  console.log(`${labels.join(" ÷ ")}: ${ours.toFixed(0)} ÷ ${empty.toFixed(0)} = ${(ours / empty).toFixed(2)}`);
+}
+
+async function measureEmptyNode(add: (what: string, ms: number) => void): Promise<void> {
+  const directory = temporaryFolder();
+  const script = join(directory, "empty.cjs");
+  writeFileSync(script, "");
+  add("empty Node.js, ms", await commandMs([process.execPath, script]));
+  writeFileSync(script, "const { user, system } = process.cpuUsage(); console.log(`${user + system}`);");
+  add("empty Node.js: CPU time, ms", Number(await new Child(process.execPath, [script]).output()) / 1000);
+  rmSync(directory, { recursive: true });
+}
+
+/** Sums the time of a process's threads, because its own total is counted in steps of 10 ms. */
+function cpuMsOf(pid: number): number {
+  const nanoseconds = (thread: string): number =>
+    parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "latin1"));
+  return readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + nanoseconds(thread), 0) / 1e6;
+}
 
 async function measureMembers(program: Program, size: number, add: (what: string, ms: number) => void): Promise<void> {
   const directory = temporaryFolder();
@@ -78,7 +105,7 @@ async function measureMembers(program: Program, size: number, add: (what: string
     add(`${who}: until the first write, ms`, performance.now() - from);
     if (size > 1) return;
     const [child] = children;
-    add("a member: CPU time until then, ms", 1000 * cpuSecondsOf(child!.pid));
+    add("a member: CPU time until then, ms", cpuMsOf(child!.pid));
     const put = program.put(members[0]?.clientUrl ?? "");
     add("first put, ms", await commandMs(put));
     add("next put, ms", await commandMs(put));
@@ -107,6 +134,7 @@ async function commandMs([file = "", ...argv]: readonly string[]): Promise<numbe
 }
 
 function spread(figures: readonly number[]): string {
+  if (figures.length === 0) return "";
   const middle = quantile(figures, 0.5);
   return `${middle.toFixed(0)} (${Math.min(...figures).toFixed(0)} to ${Math.max(...figures).toFixed(0)})`;
 }
