@@ -24,8 +24,8 @@ export function requireInstalled(name: string): unknown {
 }
 
 function findRoot(): string {
-  // A CommonJS bundle has no URL.
-  const { url } = import.meta as { readonly url?: string };
+  // An application's CommonJS bundle may have no URL.
+  const url = import.meta.url as string | undefined;
   const here = url?.startsWith("file:") === true ? fileURLToPath(url) : resolve(process.argv[1] ?? "main.js");
   const found = rootAbove(here) ?? installedFor(here) ?? installedFor(resolve("main.js"));
   if (found === undefined)

@@ -22,16 +22,7 @@ const HUB_IN_HELP: CommandGroup = {
 
 /** The commands that start long-running processes or belong to another program. */
 export const PROCESS_COMMANDS: readonly CommandGroup[] = [
-  {
-    names: ["node"],
-    load: async () => {
-      const { registerNode } = await import("./cli/commands/node.ts");
-      return registerNode(async (source, logger) => {
-        const { NodeServer } = await import("./server.ts");
-        return new NodeServer(source, logger);
-      });
-    },
-  },
+  { names: ["node"], load: async () => (await import("./member-command.ts")).registerMember },
   { names: ["dev"], load: async () => (await import("./cli/commands/dev.ts")).registerDev },
   {
     // The launcher runs these in the operator's program, so they are registered here only for the help.

@@ -11,7 +11,7 @@ import { IS_DEEP } from "../support/depth.ts";
 import { temporaryFolder } from "../support/folder.ts";
 import { buildTypes, tsc } from "./built-types.ts";
 import { FILES, ROOT, textOf } from "./documents.ts";
-import { OUTSIDE } from "../../tools/build/bundle.ts";
+import { LEVEL_BINDING, OUTSIDE } from "../../tools/build/bundle.ts";
 import { NODE_CHECK, OPTIONAL } from "../../tools/build/library.ts";
 
 test("the package depends only on what is not bundled, and on typebox for its types", () => {
@@ -32,7 +32,7 @@ test("the executable loads no package that is not installed with it", () => {
     ),
   );
   const outside = new Set(requested.filter((name) => !isBuiltin(name) && !OPTIONAL.includes(name)));
-  expect([...outside].toSorted()).toEqual(OUTSIDE.toSorted());
+  expect([...outside].toSorted()).toEqual([...OUTSIDE, LEVEL_BINDING].toSorted());
 });
 
 test("the library names the Node.js that it needs", () => {

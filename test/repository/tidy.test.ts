@@ -192,6 +192,7 @@ test("every source file is used", () => {
     "node/adapters/keyv.ts",
     "node/adapters/openfeature.ts",
     "node/cli/concord.js",
+    "node/cli/code-cache.ts",
     "node/console/main.tsx",
     "operator/main.ts",
     "hub/main.ts",

@@ -15,9 +15,11 @@ export const OUTSIDE: readonly string[] = ["classic-level", "@duckdb/node-bindin
 const WITHOUT_SIDE_EFFECTS = /\/node_modules\/(@kubernetes\/client-node|@platformatic\/kafka)\//;
 /** This module loads files from the installed package, in a way that an application's bundler must not follow. */
 const PACKAGE_FILES = join(ROOT, "common/package.ts");
+export const LEVEL_BINDING = "classic-level/binding.js";
 const BUILTIN = "\0node:";
 /** Commander can spawn subcommands. Concord has none, and `node:child_process` would add 15 ms to each start. */
 const LAZY_SPAWN = "\0lazy-spawn";
+const CACHED = "cached:";
 
 const outside: Plugin = { name: "outside", resolveId: (id) => (OUTSIDE.includes(id) ? { id, external: true } : null) };
 
@@ -85,6 +87,37 @@ const startedFiles: Plugin = {
   },
 };
 
+/** Generates the entry that the launcher imports. It loads a CommonJS bundle with the code cache: see node/adr/0070. */
+const cachedEntries: Plugin = {
+  name: "cached-entries",
+  resolveId: (id) => (id.startsWith(CACHED) ? id : null),
+  load(id) {
+    if (!id.startsWith(CACHED)) return null;
+    return [
+      `import { loadBundle } from ${JSON.stringify(join(ROOT, "node/cli/code-cache.ts"))};`,
+      `export const { main } = loadBundle(import.meta.dirname + "/${id.slice(CACHED.length)}.cjs");`,
+    ].join("\n");
+  },
+};
+
+/** The programs load the member from its own bundle. */
+const separateMember: Plugin = {
+  name: "separate-member",
+  resolveId: (id) => (id === "./member-command.ts" ? { id: "./member.cjs", external: true } : null),
+};
+
+/** Bundles the thirty JavaScript files of classic-level, and loads only its native code from the installed package. */
+const bundledLevel: Plugin = {
+  name: "bundled-level",
+  resolveId: (id) => (id === LEVEL_BINDING ? { id, external: true } : null),
+  transform(code, id) {
+    if (id.endsWith("/node/storage/level/database.ts"))
+      return code.replace('requireInstalled("classic-level")', 'require("classic-level/index.js")');
+    if (id.endsWith("/classic-level/binding.js")) return `module.exports = require("${LEVEL_BINDING}");`;
+    return null;
+  },
+};
+
 /** Fails on a relative import that does not resolve, which would otherwise fail only at run time. */
 const strictResolution: Plugin = {
   name: "whole",
@@ -99,7 +132,7 @@ const strictResolution: Plugin = {
 
 export function licencesIn({ moduleIds }: RenderedChunk): string {
   return licenceTexts(packageFolders(moduleIds))
-    .map((text) => `/*!\n${text.replaceAll("*/", "* /")}\n*/\n`)
+    .map((text) => `/*!\n${text.replaceAll("*/", "* /").replaceAll("©", "(c)")}\n*/\n`)
     .join("");
 }
 
@@ -108,25 +141,29 @@ export function licencesIn({ moduleIds }: RenderedChunk): string {
  * includes the imports of its modules, unless an earlier group has them.
  */
 const PROGRAM_GROUPS = [
-  { name: "command-line", test: /\/node\/cli\/program\.ts$/, priority: 1 },
+  { name: "command-line", test: /\/(node\/cli\/program|common\/package|common\/text\/file-text)\.ts$/, priority: 1 },
   { name: "client", test: /\/node\/(cli\/commands\/kv|client\/connect)\.ts$/ },
+];
+const MEMBER_GROUPS = [
+  { name: "member-settings", test: /\/node\/cli\/commands\/node\.ts$/, priority: 1 },
+  { name: "member-server", test: /\/node\/server\.ts$/ },
 ];
 
 interface BundleOptions {
   /** These run before the plugins that all bundles share. */
   readonly plugins?: readonly Plugin[];
   readonly groups?: typeof PROGRAM_GROUPS;
+  readonly format?: "esm" | "cjs";
   readonly define?: Record<string, string>;
-  /** Whether documentation comments stay in the code. */
-  readonly jsdoc?: boolean;
 }
 
 /** Bundles entries for Node.js into a folder of `dist/`, and returns the modules in them. */
 export async function bundle(
   directory: string,
   input: Readonly<Record<string, string>>,
-  { plugins = [], groups = [], define = {}, jsdoc = true }: BundleOptions,
+  { plugins = [], groups = [], format = "esm", define = {} }: BundleOptions,
 ): Promise<string[]> {
+  const extension = format === "cjs" ? "cjs" : "js";
   const { output } = await build({
     cwd: ROOT,
     input: { ...input },
@@ -139,11 +176,16 @@ export async function bundle(
     transform: { target: "es2023", define },
     output: {
       dir: join(ROOT, "dist", directory),
-      format: "esm",
-      chunkFileNames: "[name]-[hash].js",
+      format,
+      strict: format === "cjs",
+      dynamicImportInCjs: false,
+      entryFileNames: `[name].${extension}`,
+      chunkFileNames: `[name]-[hash].${extension}`,
       codeSplitting: { groups },
       banner: licencesIn,
-      comments: { jsdoc },
+      // One character beyond ASCII makes Node.js convert the whole file to UTF-16 and back at each start.
+      charset: "ascii",
+      comments: { jsdoc: false },
     },
   });
   return output.flatMap((each) => (each.type === "chunk" ? each.moduleIds : []));
@@ -155,12 +197,23 @@ export const clean = (directory: string): void =>
 /** Builds the executable, and returns the modules in it. */
 export async function buildProgram(): Promise<string[]> {
   clean("program");
-  const options = { groups: PROGRAM_GROUPS };
-  const store = await bundle("program", { node: "node/main.ts", operator: "operator/main.ts" }, options);
-  // In one bundle with the hub, the code of a member would be split into more files, and it would start slower.
+  for (const name of ["node", "operator"])
+    await bundle("program", { [name]: CACHED + name }, { plugins: [cachedEntries] });
+  const member = await bundle(
+    "program",
+    { member: "node/member-command.ts" },
+    { plugins: [bundledLevel], groups: MEMBER_GROUPS, format: "cjs" },
+  );
+  const options = { plugins: [separateMember], groups: PROGRAM_GROUPS };
+  const store = await bundle(
+    "program",
+    { node: "node/main.ts", operator: "operator/main.ts" },
+    { ...options, format: "cjs" },
+  );
+  // In one bundle with the hub, the store's commands would be split into more files, and would start slower.
   // With `esbuildDetection`, undici leaves out its experimental second parser, as it does in Node.js.
   const hub = await bundle("program", { hub: "hub/main.ts" }, { ...options, define: { esbuildDetection: "1" } });
-  return [...store, ...hub];
+  return [...member, ...store, ...hub];
 }
 
 if (import.meta.main) await buildProgram();

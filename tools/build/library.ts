@@ -99,7 +99,7 @@ export async function buildExports(directory: string, further: Record<string, st
   const modules = await bundle(
     directory,
     { ...CLIENTS, ...further },
-    { plugins: [peers, withoutRequire, runtimeChecks], define, jsdoc: false },
+    { plugins: [peers, withoutRequire, runtimeChecks], define },
   );
   return [...modules, ...(await bundleForBrowsers(directory))];
 }

@@ -19,11 +19,12 @@ interface Component {
 /** The result has no timestamp or serial number, so that two builds of one commit are identical. */
 export function buildSbom(root: PackageInfo, bundled: readonly PackageInfo[], locked: LockedPackages): object {
   const installed = Object.entries(locked).filter(([path, { dev }]) => path !== "" && dev !== true);
+  // A package that is both bundled and installed is listed as installed.
   const libraries = [
+    ...bundled.map((each) => library(each, "bundled")),
     ...installed.map(([path, entry]) =>
       library({ ...entry, name: path.replace(/^.*node_modules\//, "") }, "installed", entry.optional),
     ),
-    ...bundled.map((each) => library(each, "bundled")),
   ];
   const byUrl = new Map(libraries.map((each) => [each.purl, each]));
   const urls = [...byUrl.keys()].sort();

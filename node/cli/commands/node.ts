@@ -1,5 +1,4 @@
 import { writeFileSync } from "node:fs";
-import { flushCompileCache } from "node:module";
 import { setFlagsFromString } from "node:v8";
 import { ETCD_API_VERSION } from "../../api/etcd/version.ts";
 import { adviceFor } from "../../contract/advice.ts";
@@ -41,8 +40,6 @@ const STDERR = 2;
  * large machine, which wastes memory on finished requests: see adr/0017.
  */
 const HEAP_GROWTH_PERCENT = 100;
-/** The first requests are served before the compiled code is saved. */
-const COMPILE_CACHE_DELAY_MS = 1_000;
 /** Kubernetes limits a termination message to 4096 bytes, and JSON escaping can double the length. */
 const TERMINATION_MESSAGE_BYTES = 2_000;
 
@@ -125,8 +122,6 @@ async function runUntilSignal(
   void node.ready().then(() => {
     logger.info("ready to serve client requests", { event: "member.ready", urls: configuration.advertiseClientUrls });
     manager.ready("Serving clients");
-    // Node.js saves the compiled code only at a regular exit, so a restart after a crash would compile it again.
-    setTimeout(flushCompileCache, COMPILE_CACHE_DELAY_MS).unref();
   });
   const ended = await Promise.race([signal, node.failed]);
   manager.stopping();
