@@ -319,18 +319,22 @@ export class Replica {
     this.#iterationScheduled = true;
     this.environment.defer(() => {
       this.#iterationScheduled = false;
-      if (this.#stopped) return;
-      try {
-        this.#turn();
-      } catch (error) {
-        this.fatal(error instanceof Error ? error : new Error(String(error)));
-      }
+      this.#iterate();
     });
+  }
+
+  #iterate(): void {
+    if (this.#stopped) return;
+    try {
+      this.#turn();
+    } catch (error) {
+      this.fatal(error instanceof Error ? error : new Error(String(error)));
+    }
   }
 
   #turn(): void {
     if (this.#receiver.switching) return;
-    this.#requestReads();
+    if (this.reads.collected > 0) this.#core.step({ type: "readIndex", context: this.reads.assignContext() });
     this.#propose();
     for (let taken = 0; taken < READIES_PER_ITERATION && this.#core.hasReady(); taken += 1)
       this.#handle(this.#core.ready());
@@ -372,7 +376,10 @@ export class Replica {
       this.options.log.append({ hardState: ready.hardState, entries: ready.entries }, (error) => {
         if (error !== undefined) this.fatal(error);
         else durable();
-        if (this.#core.hasReady()) this.schedule();
+        if (!this.#core.hasReady()) return;
+        // The only request of a single member has nothing to share an iteration with.
+        if (this.#peersOf.length === 1 && this.unresolved === 1) this.#iterate();
+        else this.schedule();
       });
       this.checkpointer.logged(ready.entries);
     }
@@ -385,10 +392,6 @@ export class Replica {
     this.reads.applied(this.#machine.appliedIndex);
     for (const request of ready.snapshotRequests) this.#sender.request(request);
     for (const chunk of ready.install) this.#receiver.receive(chunk);
-  }
-
-  #requestReads(): void {
-    if (this.reads.collected > 0) this.#core.step({ type: "readIndex", context: this.reads.assignContext() });
   }
 
   #propose(): void {
