@@ -44,7 +44,7 @@ export {
 export { isStoreFull, STORAGE_CODES } from "./model/telemetry.ts";
 export { isDamaged } from "./parquet/files.ts";
 export { firstIndex } from "./parquet/layout.ts";
-export { sideOf } from "./partition/activity.ts";
+export { showsCountry, sideOf } from "./partition/activity.ts";
 export type { Dependents, Extent, Forgotten, Removed } from "./partition/services.ts";
 export { placeOf } from "./partition/own-messages.ts";
 export type { Person } from "./partition/person.ts";

@@ -23,7 +23,7 @@ import type { Context } from "../context.ts";
 import { type Destination, personAt } from "../accounts/address-resolver.ts";
 import { hasShared } from "../accounts/periods.ts";
 import { DELIVERY_LIMITS, SendRequest, TypingRequest } from "../schema.ts";
-import { isNumber, noteAccepted, wasInternational } from "./international.ts";
+import { isNumber, wasInternational } from "./international.ts";
 import { isInvalid, type Rejection, rejectionsIn, throwIfRejected } from "./rejections.ts";
 import { checkQueue, checkShelves, queueOf } from "./space.ts";
 import { callTyping, lastReceived } from "./typing.ts";
@@ -374,7 +374,6 @@ async function submit(context: Context, person: Person, submission: Submission):
   if (!isDryRun && inputs.some(isNew)) await submit(context, person, { ...submission, isDryRun: true });
   try {
     const appended = await appendMessages(person, name, inputs, { idempotencyKey, accept: complete, isDryRun, caller });
-    for (const message of appended.messages) noteAccepted(person, message);
     const named = requests.findLast((each) => each.recipientName !== undefined);
     if (!isDryRun && named !== undefined) await saveName(context, person, named);
     return appended;

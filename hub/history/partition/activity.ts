@@ -65,11 +65,27 @@ export const isInOrder = ({ account, synced }: Message): boolean => account !== 
 const isBefore = (timeMs: number, other: Stamp | undefined): boolean =>
   other !== undefined && timeMs < other.timeMs - SKEW_MS && other.timeMs < Date.now() + SKEW_MS;
 
+/** Returns whether a message's address came from the channel, or was given with its country code. */
+export const showsCountry = ({ international, expires }: Message): boolean =>
+  // Only the messages that the hub sends have `expires`.
+  international === true || expires === undefined;
+
+/** Carries `Activity.number` over a change, or drops it if only a search of the messages can tell. */
+function numberAfter(message: Message, known: Activity["number"]): Activity["number"] {
+  const { address, position, changed } = message;
+  const isNew = position === changed;
+  if (!isLive(message)) return undefined;
+  if (isNew && address !== undefined && showsCountry(message)) return { address, isInternational: true, changed };
+  // After a gap, an older hub may have added messages without updating this.
+  return known?.changed !== changed - 1 || (isNew && known.isInternational) ? undefined : { ...known, changed };
+}
+
 /** Applies a change. `key.profile` must be the one that the person had at that time. */
 export function applyChange(activity: Activity, message: Message, key: PersonKey): void {
   const { position, changed, status } = message;
   activity.receivedMs ??= activity.stale === undefined ? (activity.lastMs ?? 0) : Date.now();
   if (message.direction === "in") activity.receivedMs = Math.max(activity.receivedMs, Date.parse(message.time));
+  activity.number = numberAfter(message, activity.number);
   if (activity.stale === "all") return;
   if (position === changed) {
     if (isLive(message)) addMessage(activity, message, key);

@@ -72,13 +72,26 @@ test.each([false, true])("a number can become known as international later (flus
   expect(hub.mock.sent.map(({ to }) => to)).toEqual([ANN, ANN, `+${ANN}`, `+${ANN}`]);
 });
 
-test("a send after a flush reads no file to learn again that a number is not international", async () => {
+test.each([ANN, `+${ANN}`])("a send after a restart reads no file to learn again that the number is %s", async (to) => {
   const hub = await start();
-  for (const text of ["One", "Two"]) await hub.settle(ANN, { text });
-  await hub.engine.flush();
+  for (const text of ["One", "Two"]) await hub.settle(to, { text });
+  await hub.restart();
   using reads = vi.spyOn(ParquetFiles.prototype, "content");
   await hub.settle(ANN, { text: "Three" });
-  expect([hub.mock.sent.at(-1)?.["to"], reads.mock.calls.length]).toEqual([ANN, 0]);
+  expect([hub.mock.sent.at(-1)?.["to"], reads.mock.calls.length]).toEqual([to, 0]);
+});
+
+test("the messages are searched again if an older hub has added some", async () => {
+  const hub = await start();
+  await hub.settle(ANN, { text: "One" });
+  const { activity } = await hub.engine.runner.use(hub.engine.pseudonymOf(PERSON), (person) => person);
+  const { number } = activity;
+  await hub.settle(`+${ANN}`, { text: "Two" });
+  // An older hub keeps this field, but does not update it.
+  activity.number = number;
+  await hub.engine.append(PERSON, [{ text: "A note" }]);
+  await hub.settle(ANN, { text: "Three" });
+  expect(hub.mock.sent.at(-1)?.["to"]).toBe(`+${ANN}`);
 });
 
 test("an unknown error fails one message, but pauses the account if many conversations get it", async () => {
