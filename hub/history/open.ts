@@ -23,7 +23,7 @@ import { Cleanup } from "./storage/cleanup.ts";
 import { Erasures } from "./erasure/erasures.ts";
 import { Engine } from "./engine.ts";
 import { FileFormats } from "./keys/file-formats.ts";
-import { FORMAT, openIdentity, readIdentity } from "./keys/identity.ts";
+import { BLOCKS_FORMAT, FORMAT, openIdentity, readIdentity } from "./keys/identity.ts";
 import { Keys } from "./keys/keys.ts";
 import { Restores } from "./keys/restores.ts";
 import { checkSameJournal, openJournal } from "./moving/journal.ts";
@@ -78,7 +78,9 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
   const { journal, journalPrefix } = storage;
   const keys = new Keys(store, prefix, root);
   const holdsStore = options.dataDir !== undefined && isStandalone(store) && existsSync(join(dataDir, "store"));
-  const start = { dataDir: holdsStore ? dataDir : undefined, isNew, isStandalone: isStandalone(store) };
+  // An interrupted first start leaves an identity too, but in a format that 0.2.0 cannot have written.
+  const isUnused = isNew || (identity.format >= BLOCKS_FORMAT && (await keys.pseudonyms("", 1)).length === 0);
+  const start = { dataDir: holdsStore ? dataDir : undefined, isNew: isUnused, isStandalone: isStandalone(store) };
   const restores = await Restores.open(store, prefix, start, logger);
   const admit = async (): Promise<Lock> => {
     await checkSameJournal(storage, prefix);

@@ -20,7 +20,7 @@ interface Origin {
 interface Start {
   /** The directory that contains the store, if it is embedded. */
   readonly dataDir?: string | undefined;
-  /** The history has just been created. */
+  /** The history is empty, and was not created by 0.2.0. */
   readonly isNew?: boolean;
   /** The store is a single directory, so copying that directory makes a backup. */
   readonly isStandalone?: boolean;

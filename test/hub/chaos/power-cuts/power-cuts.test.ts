@@ -21,7 +21,14 @@ describe("power cuts", () => {
         expect((await cutter.check(workload, skipSync(trace), 1, new Findings(), 1)).violations[0]).toMatch(violation);
   });
 
-  test.runIf(IS_DEEP).for(["first start of the library", "key rotation", "flushes", "erasure", "backup"] as const)(
+  test("an interrupted first start is not taken for a restore", async ({ skip }) => {
+    skip(NO_RECORDER !== undefined, NO_RECORDER);
+    await using cutter = await Cutter.open("test");
+    const workload = "first start of the library";
+    expect(await cutter.check(workload, await cutter.record(workload), 1)).toMatchObject({ violations: [] });
+  });
+
+  test.runIf(IS_DEEP).for(["key rotation", "flushes", "erasure", "backup"] as const)(
     "the workload '%s' survives them",
     async (workload, { skip }) => {
       skip(NO_RECORDER !== undefined, NO_RECORDER);
