@@ -6,7 +6,6 @@ import { bootstrapAuth } from "./access.ts";
 import { isDecisive } from "./actions.ts";
 import type { MemberReport, Observed } from "./observed.ts";
 import { plan } from "./plan.ts";
-import { versionRejection } from "./version.ts";
 
 const UPGRADED = { machineVersionMax: 2, auth: { mode: "off", certificates: { optional: false } } } as const;
 const withUsers = (mode: "off" | "on") =>
@@ -92,11 +91,4 @@ test("an operation raises the machine version once all members support it", () =
   expect(JSON.stringify(plan(ordered(three({}, withUsers("off"))), NOW).operations)).toContain(
     "The machine version is 2",
   );
-});
-
-test("allows a downgrade by one minor version until the machine version is raised", () => {
-  expect(versionRejection(["c:0.3.1"], "c:0.2.0", true)).toBeUndefined();
-  expect(versionRejection(["c:0.3.1"], "c:0.2.0", false)).toContain("older");
-  expect(versionRejection(["c:0.3.1"], "c:0.1.0", true)).toContain("older");
-  expect(versionRejection(["c:0.3.1", "c:0.2.0"], "c:0.1.0", true)).toContain("older");
 });

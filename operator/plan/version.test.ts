@@ -28,6 +28,28 @@ it("an upgrade can be rolled back until every member has it", () => {
   expect(versionRejection(["c:1.5.0", "c:1.5.0"], "c:1.4.2")).toContain("older");
 });
 
+describe("a finished upgrade", () => {
+  const at = (machineVersion: number) => ({ machineVersion, machineVersionMax: 2 });
+
+  it.each([
+    ["0.4.0", "0.3.0", 2],
+    ["0.3.1", "0.2.0", 2],
+    ["0.2.0", "0.1.0", 1],
+    ["1.5.0", "1.4.2", 1],
+  ])("can be rolled back from %s to %s at machine version %i", (from, to, machineVersion) => {
+    expect(versionRejection([`c:${from}`], `c:${to}`, at(machineVersion))).toBeUndefined();
+  });
+
+  it.each([
+    [["c:0.2.0"], "c:0.1.0", 2],
+    [["c:1.5.0"], "c:1.4.2", 2],
+    [["c:0.3.1"], "c:0.1.0", 1],
+    [["c:0.3.1", "c:0.2.0"], "c:0.1.0", 1],
+  ])("cannot be rolled back from %s to %s at machine version %i", (running, desired, machineVersion) => {
+    expect(versionRejection(running, desired, at(machineVersion))).toContain("older");
+  });
+});
+
 it("a rejected version reaches no member, and other changes continue [C119]", () => {
   const old = runningCluster({ replicas: 3 }, [1, 2, 3]);
   const status = { ...old.cluster.status, image: "concord:1.4.2" };

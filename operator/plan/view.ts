@@ -115,10 +115,9 @@ export function buildView(observed: Observed): View {
   const resuming = hasPast && leader === undefined && knowsNoBootstrap(status);
   const mayHoldData = leader !== undefined || bootstrapped || resuming;
   const desiredSpec = effectiveSpec(cluster.spec, image);
-  const isUnraised = leader !== undefined && leader.report.machineVersion < leader.report.machineVersionMax;
   // A cluster without data can start with any version.
   const rejectedVersion = bootstrapped
-    ? versionRejection(imagesOf(observed.statefulSets), desiredSpec.image, isUnraised)
+    ? versionRejection(imagesOf(observed.statefulSets), desiredSpec.image, leader?.report)
     : undefined;
   const spec = rejectedVersion === undefined ? desiredSpec : { ...desiredSpec, image };
   const serials = knownSerials(observed, remembered);
