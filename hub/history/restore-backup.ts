@@ -110,7 +110,8 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreRep
   await target.finish();
   const { partitions, kafka } = backup.identity;
   const hasUsers = backup.hasSnapshot && cluster === undefined;
-  const counts = { people: people.size - erased.length, erased: erased.length, ...copied };
+  // The id file counts too, as it does in the report of the backup.
+  const counts = { people: people.size - erased.length, erased: erased.length, ...copied, files: copied.files + 1 };
   return { history: history.name, ...counts, partitions, hasUsers, kafka, problems };
 }
 

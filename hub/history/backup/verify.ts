@@ -6,11 +6,21 @@ import { batchesOf, filesIn } from "../moving/copy.ts";
 import { isDamaged } from "../parquet/files.ts";
 import { attachmentsFolder, messagesFolder, resolveFiles } from "../parquet/layout.ts";
 import { FileChecker, INFO, isAttachment } from "./check.ts";
-import { type CheckedFile, HISTORY, isErasureMarker, KEYS, MISSING, personIdOf, SNAPSHOT } from "./layout.ts";
+import {
+  type CheckedFile,
+  HISTORY,
+  isAboutRemoval,
+  isErasureMarker,
+  KEYS,
+  MISSING,
+  personIdOf,
+  SNAPSHOT,
+} from "./layout.ts";
 import type { Backup } from "./open.ts";
 
 export interface Verification {
   readonly people: number;
+  /** The number of the history's files, as in the report of the backup. */
   readonly files: number;
   readonly bytes: number;
   /** Whether the key file was given, and everything was decrypted. */
@@ -53,7 +63,7 @@ export async function verifyBackup(backup: Backup): Promise<Contents> {
     const problem = found.problem ?? differenceOf(found, manifest?.get(path));
     if (problem !== undefined) problems.set(path, problem);
     unseen.delete(path);
-    total.files += 1;
+    if (path.startsWith(HISTORY) && !isAboutRemoval(path.slice(HISTORY.length))) total.files += 1;
     total.bytes += found.bytes ?? 0;
   };
   const lists = [SNAPSHOT, KEYS].filter((name) => manifest?.has(name) ?? name === SNAPSHOT);

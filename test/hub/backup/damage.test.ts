@@ -107,6 +107,18 @@ describe("damage", () => {
     expect(await verify(() => undefined, `--encryption-key-file=${at("other.key")}`)).toMatch(/^[1-9].*lacks the key/);
   });
 
+  test("the backup, its verification and its restore count the same files", async () => {
+    const at = temporaryPaths();
+    await using history = await filled({ dataDir: at("hub") });
+    await history.erase("eve");
+    const { people, files, bytes } = await history.backup(at("backup"));
+    const key = `--encryption-key-file=${at("hub/encryption.key")}`;
+    const verified = await runHubCommand(["verify", at("backup"), key]);
+    expect(verified.out).toContain(`people: ${people}, files: ${files}, bytes: ${bytes}`);
+    const restored = await runHubCommand(["restore", at("backup"), key, `--data-dir=${at("new")}`]);
+    expect(restored.out).toContain(`people: ${people}, files: ${files},`);
+  });
+
   test("the command warns of damage, fails on request, and the status shows the file", async () => {
     const at = temporaryPaths();
     await using hub = await startTestHub();
