@@ -68,7 +68,7 @@ export class Client extends KeyValueStore {
 
 class RemoteBackend implements StoreBackend {
   readonly #link: SessionLink;
-  /** The highest revision seen in any response. */
+  /** The highest revision seen in any response or change. */
   #seen = 0;
 
   constructor(link: SessionLink) {
@@ -93,7 +93,9 @@ class RemoteBackend implements StoreBackend {
   }
 
   watch(request: Omit<WatchRequest, "fragment">, mode?: WatchMode): BackendWatch {
-    return new RemoteWatch(this.#link, checkedWatch(request), mode);
+    const watch = new RemoteWatch(this.#link, checkedWatch(request), mode);
+    watch.onChanges = (revision) => (this.#seen = Math.max(this.#seen, revision));
+    return watch;
   }
 
   close(): Promise<void> {

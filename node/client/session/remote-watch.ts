@@ -23,6 +23,8 @@ export class RemoteWatch implements BackendWatch {
   /** This class reassembles fragmented revisions, so a batch is never partial. */
   readonly isPartial = false;
   onConnection?: (isConnected: boolean) => void;
+  /** Is called with the revision of each batch of changes, before the program gets them. */
+  onChanges?: (revision: number) => void;
   readonly #link: SessionLink;
   readonly #request: Omit<WatchRequest, "fragment">;
   readonly #mode: WatchMode | undefined;
@@ -177,6 +179,7 @@ export class RemoteWatch implements BackendWatch {
     this.#partial = [];
     this.#advance(revision);
     if (batch.length === 0) return;
+    this.onChanges?.(revision);
     this.#queue.push(batch);
     this.#queuedBytes += sizeOf(batch);
     this.#wake?.();
