@@ -301,7 +301,11 @@ async function save(
     io.progress(`${Math.floor(bytes / MIB)} MiB of about ${Math.ceil(Math.max(bytes, about) / MIB)}`);
   try {
     return await atAnyEndpoint(options, loadAdminClient, async (admin) => {
-      const { databaseBytes } = await admin.status();
+      // The size serves only the progress line, and reading it needs the `monitor` capability.
+      const { databaseBytes } = await admin.status().catch((error: unknown) => {
+        if (ConcordError.is(error) && error.code === "CONCORD_PERMISSION_DENIED") return { databaseBytes: 0 };
+        throw error;
+      });
       return saveSnapshot(admin, () => location, { ...replacing, report: (bytes) => report(bytes, databaseBytes) });
     });
   } finally {

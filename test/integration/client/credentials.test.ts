@@ -288,3 +288,14 @@ describe("commands", () => {
     expect((await run("status")).status).toBe(77);
   });
 });
+
+test("saving a snapshot needs the backup capability, and no other", async () => {
+  await root.access.putRole("saver", { permissions: [], capabilities: ["backup"] });
+  await root.access.putUser("saver", { roles: ["saver"] });
+  const saveAs = async (user: string) => {
+    const flags = [`--endpoints=${url}`, `--token-file=${fileWith((await newToken(user)).token)}`, "--timeout=60000"];
+    return runCommand(["snapshot", "save", join(directory, `${user}.backup`), ...flags]);
+  };
+  expect(await saveAs("saver")).toMatchObject({ status: 0 });
+  expect(await saveAs("web")).toMatchObject({ status: 77 });
+});
