@@ -7,12 +7,14 @@ const FIRST = 13_000;
 const LAST = 32_000;
 /** The recorded data of a released hub calls this port, so its test must be able to listen there. */
 const RECORDED = 21_480;
+/** The members of etcd's own tests listen on these ports, without reserving them. */
+const isUsedByEtcdSuite = (port: number): boolean => port >= 20_000 && port < 20_100;
 
 /** Returns a loopback port for a server whose address must be known before it starts. No other test gets it. */
 export async function freePort(): Promise<number> {
   for (;;) {
     const port = randomInt(FIRST, LAST);
-    if (port !== RECORDED && (await reservePort(port))) return port;
+    if (port !== RECORDED && !isUsedByEtcdSuite(port) && (await reservePort(port))) return port;
   }
 }
 
