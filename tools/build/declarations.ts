@@ -29,7 +29,8 @@ function ambientModule(file: string, text: string, ambientName: (file: string) =
   const body = text
     .replace(/^ *\/\*\*[^]*?\*\/\r?\n/gm, "")
     .replace(IMPORT, (_, start: string, name: string) => `${start}"${ambientName(declarationOf(file, name))}"`)
-    .replace(/^(export )?declare /gm, "$1");
+    .replace(/^(export )?declare /gm, "$1")
+    .replace(/^ +/gm, "");
   return `declare module "${ambientName(file)}" {\n${body}}\n`;
 }
 
@@ -37,7 +38,7 @@ function ambientModule(file: string, text: string, ambientName: (file: string) =
 export function copyDeclarations(entries: readonly string[], target: string): string[] {
   const [own, typebox] = [withImported(entries.map((entry) => join(DIST, entry))), withImported([TYPEBOX])];
   // Ambient modules are global, so those of two versions in one program need different names.
-  const [prefix, files] = [`concord-client-${packageInfo(ROOT).version}`, [...typebox.keys()]];
+  const [prefix, files] = [`concord-${packageInfo(ROOT).version}`, [...typebox.keys()]];
   const ambientName = (file: string): string => `${prefix}/${files.indexOf(file)}`;
   const ambientFile = join(target, "typebox.d.ts");
   for (const [file, text] of own) {
