@@ -60,10 +60,13 @@ export class ParquetFiles {
         for (let bytes = FOOTER_GUESS_BYTES; ;) {
           const end = await readEnd(bytes);
           if (end.length < bytes) {
+            // The bytes of a damaged file are not kept, because they would hide its repair.
+            const summary = readSummary(end, file.name, key.cipher);
             this.#undecoded.set(path, end);
             void afterPolling().then(() => this.#undecoded.delete(path));
+            return summary;
           }
-          if (end.length < bytes || footerBytes(end) <= bytes) return readSummary(end, file.name, key.cipher);
+          if (footerBytes(end) <= bytes) return readSummary(end, file.name, key.cipher);
           bytes = footerBytes(end);
         }
       }).catch(async (error: unknown) => {
