@@ -45,7 +45,10 @@ export class Tracing {
   readonly #states = new Map<string, TraceState>();
   /** Spans of the leader's uncommitted entries, by index. */
   readonly #proposals = new Map<number, Span>();
-  /** Entries that are committed but not yet applied, with the monotonic time of the commit. */
+  /**
+   * Entries that are committed but not yet applied, with the wall time of the commit. The SDK converts a monotonic time
+   * with an error of up to a millisecond, so an apply could seem to precede its proposal.
+   */
   #commits: { readonly lastIndex: number; readonly at: number }[] = [];
   readonly #ends: readonly (() => void)[];
 
@@ -117,7 +120,7 @@ export class Tracing {
   }
 
   #committed({ lastIndex }: Committed): void {
-    this.#commits.push({ lastIndex, at: performance.now() });
+    this.#commits.push({ lastIndex, at: Date.now() });
     for (const [index, span] of this.#proposals) {
       if (index > lastIndex) continue;
       this.#proposals.delete(index);
@@ -135,7 +138,7 @@ export class Tracing {
       "concord.operation": operation,
       "concord.ok": ok,
     };
-    const startTime = this.#commits[0]?.at ?? performance.now();
+    const startTime = this.#commits[0]?.at ?? Date.now();
     this.#sender.tracer.startSpan("apply", { attributes, startTime }, this.#contextOf(parent)).end();
   }
 

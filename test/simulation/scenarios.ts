@@ -110,6 +110,8 @@ const lag: Scenario = {
       const machine = follower?.replica?.machine;
       if (leader === undefined || follower === undefined) return "never";
       stage.isolate(follower);
+      // With a fast disk, all entries could be written before the leader has noticed that the follower is gone.
+      yield* stage.until(() => leader.replica?.status.peers.some(({ active }) => !active) === true);
       for (let count = 0; count < entries; count += 1) {
         const last = lastIndexOf(leader);
         stage.propose(leader);
