@@ -1,6 +1,6 @@
 import type { VNode } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { signal, useSignalEffect } from "@preact/signals";
+import { effect, signal } from "@preact/signals";
 import { attach, Composer, isComposing } from "./composer.tsx";
 import { Icon } from "./icon.tsx";
 import { Message, reportFailure } from "./message.tsx";
@@ -23,6 +23,10 @@ const unreadTimes = (): string[] =>
     role !== "user" && status !== "open" && time > seen.value ? time : [],
   );
 
+function markAsSeen(): void {
+  if (isVisible.value) seen.value = unreadTimes().sort().at(-1) ?? seen.value;
+}
+
 /** A button that disappears, such as that of a removed file, would leave the focus outside the chat. */
 function keepFocus({ target, currentTarget }: Event & { currentTarget: Element }): void {
   const next = currentTarget.querySelector<HTMLElement>(isPhone.value ? ".log" : "textarea");
@@ -34,9 +38,8 @@ function Log(): VNode {
   const all = messages.value;
   // The log is laid out from its end, so it follows a growing answer unless the visitor has scrolled up.
   useLayoutEffect(() => log.current?.scrollTo(0, 0), [all.findLast(({ role }) => role === "user")?.id]);
-  useSignalEffect(() => {
-    if (isVisible.value) seen.value = unreadTimes().sort().at(-1) ?? seen.value;
-  });
+  // `useSignalEffect` would wait for the next frame, by which the visitor may have closed the chat.
+  useLayoutEffect(() => effect(markAsSeen), []);
   const loadOlder = (): void => void chat.value?.loadOlder().catch(reportFailure);
   return (
     <div ref={log} class="log" role="log" aria-label={say("title")} aria-relevant="additions" tabIndex={0}>

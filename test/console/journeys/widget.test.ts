@@ -87,6 +87,19 @@ test("widget: a keyboard opens it, writes and presses a button, and an answer is
   await hasFocus(page, "Open the chat");
 });
 
+test("widget: an answer counts as read if the visitor closes the chat as soon as it appears", async () => {
+  const page = await opened("eve");
+  await write(page, "Hello");
+  await log(page).evaluate((element) => {
+    new MutationObserver(() => {
+      if (element.textContent.includes("Goodbye"))
+        element.dispatchEvent(new KeyboardEvent("keydown", { key: "Escape", bubbles: true }));
+    }).observe(element, { childList: true, subtree: true });
+  });
+  await shops.answer("eve", { text: "Goodbye" });
+  expect(await page.getByLabel("Open the chat").getAttribute("aria-label")).toBe("Open the chat");
+});
+
 test("widget: hostile text stays text, and limits are sentences", async () => {
   const page = await opened("bob");
   const markup = '<img src=x onerror="alert(1)"><script>alert(2)</script>';
