@@ -124,6 +124,13 @@ test.skipIf(process.getuid?.() === 0)("a file that may not be read is replaced w
   expect([await ownerOf(file), warn.mock.calls.length]).toEqual([WEST, 1]);
 });
 
+test("a path below a file is rejected without the advice to overwrite it", async () => {
+  writeFileSync(join(directory, "b"), "text");
+  const saving = save(join(directory, "b", "c"), backupOf(WEST));
+  await expect(saving).rejects.toMatchObject({ code: "CONCORD_FILE_FAILED" });
+  await expect(saving).rejects.toThrow(/^Cannot write (?!.*--overwrite)/);
+});
+
 describe("when two clusters save to the same name", () => {
   test.each(["honored", "ignored", "rejected", "unquoted"] as const)(
     "the first to finish keeps it, and can replace and delete it, where conditions are %s",

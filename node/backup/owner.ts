@@ -33,10 +33,13 @@ export async function stateAt(location: Source): Promise<SnapshotState | undefin
     }
     return isEmpty ? undefined : stateOf(decoder.finish());
   } catch (error) {
-    if (isMissing(error)) return undefined;
+    if (isMissing(error) || causeOf(error)["code"] === "ENOTDIR") return undefined;
     throw unreadable(location.name, error);
   }
 }
+
+const causeOf = (error: unknown): Readonly<Record<string, unknown>> =>
+  (ConcordError.is(error) ? (error.cause ?? {}) : {}) as Readonly<Record<string, unknown>>;
 
 /** How a save treats what is already stored under its name. */
 export interface Replacing {
@@ -72,7 +75,7 @@ export async function writeBackup(
 
 /** Whether a read failed for lack of permission. S3 also responds with 403 for an archived object. */
 function isForbidden(error: unknown): boolean {
-  const { status, code } = (ConcordError.is(error) ? (error.cause ?? {}) : {}) as Readonly<Record<string, unknown>>;
+  const { status, code } = causeOf(error);
   return status === 403 || code === "EACCES";
 }
 
