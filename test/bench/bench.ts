@@ -48,7 +48,7 @@ const putsAndGets = (api: Api, inFlight: readonly number[]): Row[] =>
 /** Each group runs on new clusters, so that the history of earlier puts does not fill their quota. */
 const GROUPS: Record<string, readonly Row[]> = {
   put: rows("put", "put", [1, 64, 256]),
-  get: [...rows("get", "get", [64, 256]), ...rows("serializable", "serializable", [64, 256])],
+  get: [...rows("get", "get", [1, 64, 256]), ...rows("serializable", "serializable", [64, 256])],
   tls: rows("TLS put", "put", [64, 256]),
   gateway: putsAndGets("gateway", [64]),
   rest: putsAndGets("rest", [64]),
