@@ -116,7 +116,7 @@ test.runIf(IS_DEEP && hasKafka()).for(["new", "restored"])(
     console.log(await sh.run(`hub migrate --data-dir=single ${target}`));
     expect((await sh.start("hub --listen=127.0.0.1:0 --data-dir=single").exited).err).toContain("was migrated");
     const stray = await sh.start(`hub --listen=127.0.0.1:0 ${target}`).exited;
-    expect(stray.err).toContain("--history and --encryption-key-file");
+    expect(stray.err).toContain("All hubs of a cluster share their key");
 
     const shared = `${target} --encryption-key-file=single/encryption.key`;
     const startTwo = (flags = "") => Promise.all([1, 2].map(() => sh.hub(shared + flags)));
