@@ -579,7 +579,6 @@ function hashOf(machine: Machine): unknown {
 
 describe("the machine compared with a naive model", () => {
   it("has the same outcomes, keys, changes and checkpoints, however its work is sliced", () => {
-    let runs = 0;
     fc.assert(
       fc.property(
         fc.array(step, { maxLength: 120, size: "max" }),
@@ -588,8 +587,6 @@ describe("the machine compared with a naive model", () => {
           const pair = new Pair(pageBytesMax);
           for (const one of steps) pair.run(one);
           pair.check();
-          // V8 does not count a machine's tables (see `lastingMemory`), so those of past runs would take gigabytes.
-          if (++runs % 50 === 0) gc!();
         },
       ),
       {

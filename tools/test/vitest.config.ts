@@ -32,7 +32,6 @@ const WORKER_FLAGS = [
   "--external-memory-accounted-in-global-limit",
   "--initial-old-space-size=512",
   "--no-memory-reducer",
-  "--expose-gc",
 ];
 
 const REPORTS = process.env["CONCORD_TEST_REPORTS"] ?? "";

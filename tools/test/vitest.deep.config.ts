@@ -14,6 +14,8 @@ const ALONE = "test/hub/chaos/chaos.test.ts";
 export default defineConfig({
   test: {
     ...SHARED,
+    // A process rarely returns memory to the system, so a shared worker would keep the peak of every earlier file.
+    isolate: true,
     testTimeout: SLOW_TIMEOUT_MS,
     env: { ...SHARED.env, CONCORD_TEST_DEPTH: "deep" },
     projects: [

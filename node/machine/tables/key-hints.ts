@@ -18,7 +18,7 @@ export type ValueReader<T> = (bytes: Uint8Array, start: number, end: number) => 
 export class KeyHints {
   readonly #slab: Slab;
   readonly #versions: VersionTable;
-  readonly #segments = [newSegment()];
+  readonly #segments = [newSegment(0)];
   /** The number of segments before the current doubling. The first ones are already split. */
   #base = 1;
   #count = 0;
@@ -95,7 +95,7 @@ export class KeyHints {
   /** One more bit of the hash selects the entries that move, each to the same position in a new segment. */
   #split(): void {
     const old = this.#segments[this.#segments.length - this.#base] as Uint32Array;
-    const added = newSegment();
+    const added = newSegment(this.#segments.length);
     const bit = this.#base << LENGTH_BITS;
     for (let entry = 0; entry < SEGMENT_WORDS; entry += ENTRY_WORDS) {
       if (((old[entry + TAG] as number) & bit) === 0) continue;
@@ -148,8 +148,8 @@ export function hashOfKey(bytes: Uint8Array, from: number, end: number): number 
   return (hash ^ (hash >>> 16)) >>> 1;
 }
 
-function newSegment(): Uint32Array {
-  return new Uint32Array(lastingMemory(SEGMENT_WORDS * Uint32Array.BYTES_PER_ELEMENT));
+function newSegment(index: number): Uint32Array {
+  return new Uint32Array(lastingMemory(SEGMENT_WORDS * Uint32Array.BYTES_PER_ELEMENT, index));
 }
 
 const TAG = 0;

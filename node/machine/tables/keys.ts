@@ -41,7 +41,7 @@ export class KeyTable {
   addStored(address: number, length: number): number {
     const slot = this.#free.pop() ?? this.#next++;
     const index = slot >>> CHUNK_SHIFT;
-    if (index === this.#chunks.length) this.#chunks.push(new Uint32Array(lastingMemory(CHUNK_BYTES)));
+    if (index === this.#chunks.length) this.#chunks.push(new Uint32Array(lastingMemory(CHUNK_BYTES, index)));
     const words = this.#chunks[index] as Uint32Array;
     const at = (slot & CHUNK_MASK) * SLOT_WORDS;
     words[at + ADDRESS] = address;

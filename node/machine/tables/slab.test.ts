@@ -5,6 +5,13 @@ import { offsetOf, Slab } from "./slab.ts";
 const filled = (length: number, byte: number): Uint8Array => new Uint8Array(length).fill(byte);
 
 describe("slab", () => {
+  it("uses memory that V8 counts only while it is small", () => {
+    const slab = new Slab();
+    const buffers = Array.from({ length: 100 }, () => slab.bytesAt(slab.store(filled(60_000, 1))).buffer);
+    expect(buffers[0]).toBeInstanceOf(ArrayBuffer);
+    expect(buffers.at(-1)).toBeInstanceOf(SharedArrayBuffer);
+  });
+
   it("never overlaps blocks, for any sequence of stores and frees", () => {
     const length = fc.oneof(
       fc.integer({ min: 0, max: 600 }),

@@ -155,7 +155,7 @@ export class Slab {
   #nextChunk(sizeClass: SizeClass, classIndex: number): Chunk {
     sizeClass.current =
       sizeClass.partial.pop() ??
-      this.#reserve(this.#pool.pop() ?? new Uint8Array(lastingMemory(CHUNK_BYTES)), classIndex);
+      this.#reserve(this.#pool.pop() ?? new Uint8Array(lastingMemory(CHUNK_BYTES, this.#chunks.length)), classIndex);
     return this.#chunks[sizeClass.current] as Chunk;
   }
 

@@ -10,7 +10,8 @@ export class SlotLinks {
 
   set(slot: number, linked: number): void {
     if (this.get(slot) === linked) return;
-    const chunk = (this.#chunks[slot >>> CHUNK_SHIFT] ??= new Uint32Array(lastingMemory(CHUNK_BYTES)));
+    const index = slot >>> CHUNK_SHIFT;
+    const chunk = (this.#chunks[index] ??= new Uint32Array(lastingMemory(CHUNK_BYTES, index)));
     chunk[slot & CHUNK_MASK] = linked;
   }
 }

@@ -76,7 +76,7 @@ export class VersionTable {
   addStored(fields: VersionFields, address: number, valueLength: number, typeLength: number): number {
     const slot = this.#free.pop() ?? this.#next++;
     const index = slot >>> CHUNK_SHIFT;
-    if (index === this.#chunks.length) this.#chunks.push(newChunk());
+    if (index === this.#chunks.length) this.#chunks.push(newChunk(index));
     const { numbers, leases, words } = this.#chunks[index] as VersionChunk;
     const at = (slot & CHUNK_MASK) * SLOT_NUMBERS;
     numbers[at + MOD_REVISION] = fields.modRevision;
@@ -312,8 +312,8 @@ const CHUNK_SHIFT = 14;
 const CHUNK_SLOTS = 1 << CHUNK_SHIFT;
 const CHUNK_MASK = CHUNK_SLOTS - 1;
 
-function newChunk(): VersionChunk {
-  const buffer = lastingMemory(CHUNK_SLOTS * SLOT_NUMBERS * Float64Array.BYTES_PER_ELEMENT);
+function newChunk(index: number): VersionChunk {
+  const buffer = lastingMemory(CHUNK_SLOTS * SLOT_NUMBERS * Float64Array.BYTES_PER_ELEMENT, index);
   return {
     numbers: new Float64Array(buffer),
     leases: new BigInt64Array(buffer),
