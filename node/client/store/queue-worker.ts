@@ -136,13 +136,19 @@ export class QueueWorker<T> {
   async #loadState(): Promise<LiveMap | undefined> {
     const loading = new AbortController();
     const abort = (): void => loading.abort();
-    if (this.#stopping.aborted) return undefined;
     this.#stopping.addEventListener("abort", abort);
     try {
-      return await this.#store.live(this.#prefix + STATE, { relativeKeys: true, signal: loading.signal });
-    } catch (error) {
-      if (loading.signal.aborted) return undefined;
-      throw error;
+      while (!this.#stopping.aborted) {
+        try {
+          return await this.#store.live(this.#prefix + STATE, { relativeKeys: true, signal: loading.signal });
+        } catch (error) {
+          if (loading.signal.aborted) break;
+          // Without a map, only this error tells that the store is closed.
+          if (ConcordError.is(error) && error.code === "CONCORD_STOPPED") throw error;
+          await this.#pauseAfter(error);
+        }
+      }
+      return undefined;
     } finally {
       this.#stopping.removeEventListener("abort", abort);
     }
@@ -155,11 +161,16 @@ export class QueueWorker<T> {
         await this.#runOnLease(ready, await this.#unlessStopped(this.#grant(this.#settings.ttlSeconds)));
       } catch (error) {
         if (ConcordError.is(error) && error.code === "CONCORD_CANCELLED") return;
-        if (!isTransient(error)) throw error;
-        // A store that was closed also fails requests, and that is not worth reporting.
-        if (await pause(STORE_RETRY_MS, this.#stopping)) this.#settings.onError(error, undefined);
+        await this.#pauseAfter(error);
       }
     }
+  }
+
+  /** Waits before a retry, or throws the error if no retry can help. */
+  async #pauseAfter(error: unknown): Promise<void> {
+    if (!isTransient(error)) throw error;
+    // A store that was closed also fails requests, and that is not worth reporting.
+    if (await pause(STORE_RETRY_MS, this.#stopping)) this.#settings.onError(error, undefined);
   }
 
   /** Any store error gives up the lease. That also releases a claim whose outcome is unknown. */

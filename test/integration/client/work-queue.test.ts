@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { connect } from "../../../node/client/connect.ts";
 import { Concord, type Job, type JobHandler, op, type Queue, type WorkOptions } from "../../../node/index.ts";
@@ -215,3 +215,43 @@ test.each(["session", "rest"] as const)(
     expect(seen).toEqual([1, 2]);
   },
 );
+
+describe.each(["session", "rest"] as const)("a worker that starts during an outage: %s", (transport) => {
+  async function startDuringOutage() {
+    const server = await openServer();
+    const proxy = await FaultProxy.open(() => server.port);
+    const client = await connect({ endpoints: [proxy.url], transport, timeoutMs: 60_000 });
+    onTestFinished(async () => {
+      for (const each of [client, proxy, server]) await each.close();
+    });
+    const queue = client.queue<number>("q/");
+    await queue.add(1);
+    // Only the first load gets a short timeout, so that a slow machine cannot fail the other requests.
+    const live = client.live.bind(client);
+    vi.spyOn(client, "live").mockImplementationOnce((prefix, options) => live(prefix, { ...options, timeoutMs: 20 }));
+    proxy.answersToPass = 0;
+    const [stop, reported] = [new AbortController(), gate()];
+    const done = queue.work(() => stop.abort(), { signal: stop.signal, onError: reported.open });
+    await Promise.race([reported.opened, done]);
+    return { proxy, client, queue, stop, done };
+  }
+
+  test("runs the jobs afterwards", async () => {
+    const { proxy, queue, done } = await startDuringOutage();
+    proxy.cut();
+    proxy.answersToPass = Infinity;
+    await done;
+    expect(await queue.count()).toBe(0);
+  });
+
+  test("ends when its signal aborts", async () => {
+    const { stop, done } = await startDuringOutage();
+    stop.abort();
+    await expect(done).resolves.toBeUndefined();
+  });
+
+  test("does not keep retrying on a closed client", async () => {
+    const { client, done } = await startDuringOutage();
+    await Promise.all([expect(done).rejects.toMatchObject({ code: "CONCORD_STOPPED" }), client.close()]);
+  });
+});
