@@ -92,7 +92,7 @@ export class Hubs {
     this.#handlers.set(name, handler);
     const { isRepeatable = false, waitMs = OWNER_WAIT_MS } = routing;
     return async (partition, args, signal) => {
-      const deadlineMs = performance.now() + waitMs;
+      let deadlineMs: number | undefined;
       for (;;) {
         try {
           if (this.owns(partition)) return await handler(args, signal);
@@ -101,6 +101,8 @@ export class Hubs {
         } catch (error) {
           if (!isMoved(error) && !isUnreachable(error) && !isDisconnected(error)) throw error;
           if (isDisconnected(error) && !isRepeatable) throw unknownOutcome(error);
+          // The wait starts here, because work such as a flush may have run for longer before it lost its owner.
+          deadlineMs ??= performance.now() + waitMs;
           const isRegistered = this.ownership.registration !== undefined && !this.#isClosed;
           if (!isRegistered || performance.now() >= deadlineMs) throw this.#unavailable(partition, error, isRegistered);
         }
