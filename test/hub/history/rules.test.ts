@@ -1,10 +1,11 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { openEngine } from "../../../hub/history/open.ts";
 import type { HistoryEvent } from "../../../hub/history/model/schema.ts";
+import { JournalWriter } from "../../../hub/journal/writer.ts";
 import { nextEvent } from "../model/reader.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import { injected } from "../../support/hub/faults.ts";
@@ -100,8 +101,9 @@ describe("a repeated request makes one message", () => {
     const held = rig.hold(/journal.append/);
     const first = report(rig.engine, "ann", "first");
     await held.reached;
+    using add = vi.spyOn(JournalWriter.prototype, "add");
     const batches = Promise.allSettled([rig.engine.append("ann", batch), rig.engine.append("ann", batch)]);
-    await otherWork(rig);
+    await expect.poll(() => add).toHaveBeenCalledTimes(2 * batch.length);
     rig.arm("crash after", 1, /journal.append/);
     held.release();
     await Promise.all([first, batches]);
