@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { temporaryFolder } from "../support/folder.ts";
 import { kubectl, run } from "./support/kubectl.ts";
-import { OPERATOR_NAMESPACE } from "./support/operator.ts";
+import { OPERATOR_NAMESPACE, TAKE_OVER } from "./support/operator.ts";
 
 /** These tests need only the API server that KUBECONFIG names, and no nodes. */
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
@@ -13,8 +13,6 @@ const NAMESPACE = "concord-e2e-install";
 /** No pod has to start, so no node should try to pull the default image. */
 const NO_PULL = "--set=image.pullPolicy=Never";
 const PLACE = ["concord-operator", CHART, "--namespace", NAMESPACE, NO_PULL];
-/** Helm 4 uses server-side apply, so it needs these flags for CRDs that another manager applied. */
-const TAKE_OVER = ["--take-ownership", "--force-conflicts"];
 
 const dryRun = (...what: string[]): Promise<string> =>
   kubectl("apply", "--server-side", "--force-conflicts", "--dry-run=server", "--validate=strict", ...what);

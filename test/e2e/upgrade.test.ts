@@ -7,7 +7,7 @@ import { Release } from "../compat/released/release.ts";
 import { temporaryFolder } from "../support/folder.ts";
 import { LOAD_VALUES, prepareHubLoad, startHubLoad } from "./support/hub.ts";
 import { kubectl, run } from "./support/kubectl.ts";
-import { OPERATOR_NAMESPACE } from "./support/operator.ts";
+import { OPERATOR_NAMESPACE, TAKE_OVER } from "./support/operator.ts";
 import { scenario, Stage } from "./support/scenario.ts";
 
 const PREVIOUS = new Release("0.3.0");
@@ -41,7 +41,7 @@ scenario(
     const previous = process.env["CONCORD_E2E_PREVIOUS"]!;
     const charts = await previousCharts();
     const install = (chart: Chart, values: object): Promise<string> => {
-      const flags = ["--values=-", "--take-ownership", ...imageFlags(parseImage(previous))];
+      const flags = ["--values=-", ...TAKE_OVER, ...imageFlags(parseImage(previous))];
       return helm("install", chart, [join(charts, chart), ...flags], JSON.stringify(values));
     };
     await stage.operator().uninstall();

@@ -8,6 +8,8 @@ import { kubectl, pollFor, run } from "./kubectl.ts";
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const RELEASE = "concord-operator";
 export const OPERATOR_NAMESPACE = "concord-system";
+/** Helm 4 uses server-side apply, so it needs these flags for CRDs that another manager applied. */
+export const TAKE_OVER = ["--take-ownership", "--force-conflicts"];
 
 /** The image under test, as `repository:tag`. */
 export function imageUnderTest(): string {
@@ -39,7 +41,8 @@ export async function installChart(
     "helm",
     [
       ...["upgrade", "--install", chart, `${root}charts/${chart}`, "--values", "-"],
-      ...["--namespace", namespace, "--create-namespace", "--take-ownership", "--wait", "--timeout", "120s"],
+      ...["--namespace", namespace, "--create-namespace", "--wait", "--timeout", "120s"],
+      ...(chart === RELEASE ? TAKE_OVER : ["--take-ownership"]),
       ...imageFlags(parseImage(image)),
     ],
     { timeoutMs: 150_000, input: JSON.stringify(values) },
