@@ -3533,7 +3533,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: ghcr.io/concord-kv/concord:0.4.0
+          image: ghcr.io/concord-kv/concord:0.5.0
           imagePullPolicy: IfNotPresent
           command:
             - concord
