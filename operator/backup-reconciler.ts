@@ -15,10 +15,10 @@ import {
   deletionJobName,
   FINALIZER,
   planBackup,
-} from "./plan/backup.ts";
+} from "./plan/backups/backup.ts";
 import { recordOf } from "./plan/backups/backup-record.ts";
 import { isOver } from "./plan/backups/finite.ts";
-import { planSchedule } from "./plan/backup-schedule.ts";
+import { planSchedule } from "./plan/backups/backup-schedule.ts";
 import { backupPodsOf } from "./resources/backup-pod.ts";
 import { canonicalJson } from "./resources/hash.ts";
 import { ANNOTATION, LABEL } from "./resources/labels.ts";

@@ -1,4 +1,4 @@
-import type { ObservedSchedule } from "../plan/backup-schedule.ts";
+import type { ObservedSchedule } from "../plan/backups/backup-schedule.ts";
 import { parseCron } from "./cron.ts";
 
 /**

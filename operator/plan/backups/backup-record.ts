@@ -7,7 +7,7 @@ import { type BackupRecord, readBackupRecord, readManifestStatus } from "../../a
 import { locationOf, pathOf } from "../../resources/destination.ts";
 import { ANNOTATION } from "../../resources/labels.ts";
 import { compact } from "../../resources/object.ts";
-import type { BackupInfo } from "../backup.ts";
+import type { BackupInfo } from "./backup.ts";
 import { conditionOf } from "../status/status.ts";
 import { finiteStatus, isOver, type Outcome } from "./finite.ts";
 

@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { connect } from "../../../node/client/connect.ts";
 import { readOlderDataAdvice } from "../../../node/contract/saved-backup.ts";
 import type { ConcordBackupStatus } from "../../../operator/api/v1alpha1/backup.ts";
-import { type BackupInfo, type BackupPlan, FINALIZER, planBackup } from "../../../operator/plan/backup.ts";
+import { type BackupInfo, type BackupPlan, FINALIZER, planBackup } from "../../../operator/plan/backups/backup.ts";
 import { continuousLocation } from "../../../operator/resources/shipper.ts";
 import { type CommandResult, runCommand } from "../../support/command.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";

@@ -19,7 +19,8 @@ export const OPERATOR: readonly Module[] = [
     folder: "operator/plan/",
     purpose:
       "One planner for each kind of object: `plan.ts` for clusters, `operation.ts`, `user.ts`, `tenant.ts`, " +
-      "`backup.ts` and `backup-schedule.ts`. `invariants.ts` has the safety rules, and five folders have the steps.",
+      "`backups/backup.ts` and `backups/backup-schedule.ts`. `invariants.ts` has the safety rules, and five folders " +
+      "have the steps.",
     pure: true,
     imports: ["operator/api/", "operator/resources/", "node/contract/saved-backup.ts", "common/text/truncate.ts"],
     packages: [],

@@ -1,20 +1,20 @@
-import type { PlannedEvent } from "./status/events.ts";
-import { API_VERSION } from "../api/v1alpha1/cluster.ts";
+import type { PlannedEvent } from "../status/events.ts";
+import { API_VERSION } from "../../api/v1alpha1/cluster.ts";
 import {
   BACKUP_KIND,
   type ConcordBackupScheduleSpec,
   type ConcordBackupScheduleStatus,
-} from "../api/v1alpha1/backup.ts";
-import type { ConditionValue } from "../api/v1alpha1/conditions.ts";
-import { canonicalJson } from "../resources/hash.ts";
-import { ANNOTATION, LABEL, MANAGED_BY } from "../resources/labels.ts";
-import { compact, type KubernetesObject } from "../resources/object.ts";
+} from "../../api/v1alpha1/backup.ts";
+import type { ConditionValue } from "../../api/v1alpha1/conditions.ts";
+import { canonicalJson } from "../../resources/hash.ts";
+import { ANNOTATION, LABEL, MANAGED_BY } from "../../resources/labels.ts";
+import { compact, type KubernetesObject } from "../../resources/object.ts";
 import { type BackupInfo, isNamedBySchedule } from "./backup.ts";
-import { isCopy } from "./backups/backup-record.ts";
-import { hasSucceeded, isOver } from "./backups/finite.ts";
-import type { ObjectIdentity } from "./observed.ts";
-import { conditionOf, withTransitionTimes } from "./status/status.ts";
-import { formatTime, parseTime } from "./time.ts";
+import { isCopy } from "./backup-record.ts";
+import { hasSucceeded, isOver } from "./finite.ts";
+import type { ObjectIdentity } from "../observed.ts";
+import { conditionOf, withTransitionTimes } from "../status/status.ts";
+import { formatTime, parseTime } from "../time.ts";
 
 export interface ScheduleInfo extends ObjectIdentity {
   readonly spec: ConcordBackupScheduleSpec;

@@ -1,10 +1,10 @@
-import type { JobInfo } from "./observed.ts";
+import type { JobInfo } from "../observed.ts";
 import { describe, expect, it } from "vitest";
-import { CLUSTER, CLUSTER_ID, NOW } from "../../test/support/operator/observed.ts";
-import type { ConcordBackupSpec, ConcordBackupStatus } from "../api/v1alpha1/backup.ts";
-import { settingsHash } from "../resources/backup-pod.ts";
+import { CLUSTER, CLUSTER_ID, NOW } from "../../../test/support/operator/observed.ts";
+import type { ConcordBackupSpec, ConcordBackupStatus } from "../../api/v1alpha1/backup.ts";
+import { settingsHash } from "../../resources/backup-pod.ts";
 import { type BackupInfo, FINALIZER, type ObservedBackup, planBackup } from "./backup.ts";
-import { conditionOf } from "./status/status.ts";
+import { conditionOf } from "../status/status.ts";
 
 const S3 = { bucket: "backups", prefix: "prod", credentialsSecretRef: { name: "s3" } };
 const SPEC: ConcordBackupSpec = { clusterRef: { name: "demo" }, destination: { s3: S3 } };

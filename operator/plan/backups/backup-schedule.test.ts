@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { NOW } from "../../test/support/operator/observed.ts";
-import type { ConcordBackupScheduleSpec } from "../api/v1alpha1/backup.ts";
+import { NOW } from "../../../test/support/operator/observed.ts";
+import type { ConcordBackupScheduleSpec } from "../../api/v1alpha1/backup.ts";
 import type { BackupInfo } from "./backup.ts";
 import { type ObservedSchedule, planSchedule } from "./backup-schedule.ts";
-import { conditionOf } from "./status/status.ts";
-import { formatTime } from "./time.ts";
+import { conditionOf } from "../status/status.ts";
+import { formatTime } from "../time.ts";
 
 const HOUR = 3_600_000;
 const fields = { clusterRef: { name: "demo" }, destination: { volume: { claimName: "nas" } } };
