@@ -6,7 +6,7 @@ import { setCorsHeaders } from "../../node/api/http/cors.ts";
 import { printable } from "../../node/api/http/exchange.ts";
 import { OwnPages } from "../../node/api/http/own-page.ts";
 import { originOf } from "../../node/config/values.ts";
-import { InFlight } from "../../node/contract/in-flight.ts";
+import { InFlight } from "../../common/in-flight.ts";
 import { rejectionText } from "../../node/api/http/problem.ts";
 import { isPeerRequest } from "../cluster/peers.ts";
 import { ignore } from "../../common/concurrency.ts";

@@ -1,5 +1,5 @@
 import type { Duplex } from "node:stream";
-import { InFlight } from "../../node/contract/in-flight.ts";
+import { InFlight } from "../../common/in-flight.ts";
 import { ConcordError } from "../../common/errors.ts";
 import { InvariantError } from "../../common/assert.ts";
 import { type Failure, type Frame, Frames } from "./frames.ts";

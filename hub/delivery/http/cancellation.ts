@@ -1,4 +1,4 @@
-import { InFlight } from "../../../node/contract/in-flight.ts";
+import { InFlight } from "../../../common/in-flight.ts";
 
 export interface Cancelable {
   cancel(): void;

@@ -1,6 +1,6 @@
 import { op } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
-import { InFlight } from "../../../node/contract/in-flight.ts";
+import { InFlight } from "../../../common/in-flight.ts";
 import { SharedWork } from "../../../common/concurrency.ts";
 import { type Claim, writeAsOwner } from "../../cluster/ownership.ts";
 import { isStoreFull } from "../../history/internal.ts";

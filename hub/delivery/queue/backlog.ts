@@ -1,7 +1,7 @@
 import type { Operation } from "../../../node/contract/operations.ts";
 import { op } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
-import { InFlight } from "../../../node/contract/in-flight.ts";
+import { InFlight } from "../../../common/in-flight.ts";
 import { invariant } from "../../../common/assert.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { type Claim, movedError, writeAsOwner } from "../../cluster/ownership.ts";

@@ -1,5 +1,5 @@
 import { isoTime } from "../../../common/text/iso-time.ts";
-import { InFlight } from "../../../node/contract/in-flight.ts";
+import { InFlight } from "../../../common/in-flight.ts";
 import { movedError } from "../../cluster/ownership.ts";
 import type { Outgoing, Sent } from "../../connectors/connector.ts";
 import {

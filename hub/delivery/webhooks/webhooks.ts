@@ -1,5 +1,5 @@
 import { isoTime } from "../../../common/text/iso-time.ts";
-import { InFlight } from "../../../node/contract/in-flight.ts";
+import { InFlight } from "../../../common/in-flight.ts";
 import { type AtOwner, gathered } from "../../cluster/hubs.ts";
 import type { Claim } from "../../cluster/ownership.ts";
 import type { Retry } from "../../connectors/connector.ts";

@@ -1,7 +1,7 @@
 import { LRUCache } from "lru-cache";
 import { op } from "../../../node/client/store/operations.ts";
 import type { PutOperation } from "../../../node/contract/operations.ts";
-import { InFlight } from "../../../node/contract/in-flight.ts";
+import { InFlight } from "../../../common/in-flight.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { type Claim, movedError, writeAsOwner } from "../../cluster/ownership.ts";
 import { ConcordJournal } from "../../journal/concord-journal.ts";

@@ -3,7 +3,7 @@ import type { Duplex } from "node:stream";
 import type { Socket } from "node:net";
 import { ConcordError } from "../../../common/errors.ts";
 import { NO_CHALLENGE_HEADER } from "../../../common/rejections.ts";
-import { InFlight } from "../../contract/in-flight.ts";
+import { InFlight } from "../../../common/in-flight.ts";
 import { CLUSTER_ID_HEADER } from "../../contract/rest-limits.ts";
 import type { Logger } from "../../../common/observability/log.ts";
 import type { Services } from "../../service/services.ts";

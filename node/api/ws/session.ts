@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 import type { WebSocket } from "ws";
 import { StallTolerantTimeout } from "../../../common/stall-tolerant-timeout.ts";
 import { ConcordError, ERROR_TABLE, STATUS_OK } from "../../../common/errors.ts";
-import { InFlight } from "../../contract/in-flight.ts";
+import { InFlight } from "../../../common/in-flight.ts";
 import { WireError } from "../../contract/wire/fields.ts";
 import { encodeResponseInSteps } from "../../contract/wire/large-responses.ts";
 import { PROTOCOL_VERSION, readFrame, type WireRecord } from "../../contract/wire/requests.ts";

@@ -1,5 +1,5 @@
 import { ConcordError } from "../../../common/errors.ts";
-import { InFlight } from "../../contract/in-flight.ts";
+import { InFlight } from "../../../common/in-flight.ts";
 import { StallTolerantTimeout } from "../../../common/stall-tolerant-timeout.ts";
 import { inBackground } from "../../../common/timers.ts";
 import { requestTooLarge } from "../../contract/rest-limits.ts";

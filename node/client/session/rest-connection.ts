@@ -1,5 +1,5 @@
 import { ConcordError } from "../../../common/errors.ts";
-import { InFlight } from "../../contract/in-flight.ts";
+import { InFlight } from "../../../common/in-flight.ts";
 import { connectionFailure } from "../client-tls.ts";
 import { isRejection, problemError } from "../../../common/rejections.ts";
 import type { ConnectionSettings } from "./connection-settings.ts";
