@@ -5,7 +5,7 @@ import { listen } from "./listen.ts";
 import type { NodeSnapshot } from "./metrics.ts";
 import { forgetFormerPeers, type PeerSnapshot } from "./peer-metrics.ts";
 import { addSeries, type Labels, type SeriesDescription } from "../../common/observability/series.ts";
-import { addTallies, Tally } from "./tally.ts";
+import { addTallies, Tally } from "../../common/observability/tally.ts";
 import { addTransferMetrics } from "./transfer-metrics.ts";
 
 /** A member's activity counters, and its number of lagging watches. */

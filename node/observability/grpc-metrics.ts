@@ -2,7 +2,7 @@ import type { Registry } from "prom-client";
 import type { RequestKind } from "./events.ts";
 import type { Operation } from "./request-metrics.ts";
 import { addSeries, type Labels } from "../../common/observability/series.ts";
-import { addTallies, DURATION_BUCKETS, Tally } from "./tally.ts";
+import { addTallies, DURATION_BUCKETS, Tally } from "../../common/observability/tally.ts";
 
 /** gRPC traffic counters for one method. Byte counts cover messages only. */
 export interface GrpcTraffic {

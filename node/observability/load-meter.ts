@@ -2,7 +2,7 @@ import { monitorEventLoopDelay } from "node:perf_hooks";
 import { CHANNELS } from "./channels.ts";
 import type { ApiRequest, NodeHandle } from "./events.ts";
 import { listen } from "./listen.ts";
-import { Tally } from "./tally.ts";
+import { Tally } from "../../common/observability/tally.ts";
 
 /** From 0.1 ms to about 17 s in steps of 30%. The buckets of the metrics are too wide for a chart. */
 const BUCKETS = Array.from({ length: 47 }, (_, at) => 0.0001 * 1.3 ** at);

@@ -3,7 +3,7 @@ import { CHANNELS } from "./channels.ts";
 import type { ApiRequest, NodeHandle, RequestFinished } from "./events.ts";
 import { addGrpcMetrics, type GrpcTraffic } from "./grpc-metrics.ts";
 import { listen } from "./listen.ts";
-import { addTallies, DURATION_BUCKETS, Tally } from "./tally.ts";
+import { addTallies, DURATION_BUCKETS, Tally } from "../../common/observability/tally.ts";
 
 /** Request statistics for one operation of one API. */
 export interface Operation {

@@ -4,7 +4,7 @@ import type { NodeHandle } from "./events.ts";
 import { listen } from "./listen.ts";
 import { forgetFormerPeers, type PeerSnapshot } from "./peer-metrics.ts";
 import { addSeries } from "../../common/observability/series.ts";
-import { addTallies, Tally } from "./tally.ts";
+import { addTallies, Tally } from "../../common/observability/tally.ts";
 
 /** From 0.1 to 51.2 s, as in etcd. */
 const BUCKETS = Array.from({ length: 10 }, (_, at) => 0.1 * 2 ** at);

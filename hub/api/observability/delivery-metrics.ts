@@ -1,5 +1,5 @@
 import type { Registry } from "prom-client";
-import type { Tally } from "../../../node/observability/tally.ts";
+import type { Tally } from "../../../common/observability/tally.ts";
 import { addSeries, type SeriesValue } from "../../../common/observability/series.ts";
 import type { Delivery } from "../../delivery/delivery.ts";
 import { AccountInfo, EndpointInfo } from "../../delivery/schema.ts";

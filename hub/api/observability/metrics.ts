@@ -1,6 +1,6 @@
 import { Registry } from "prom-client";
 import { addAuditMetrics } from "../../../node/observability/audit-metrics.ts";
-import type { Tally } from "../../../node/observability/tally.ts";
+import type { Tally } from "../../../common/observability/tally.ts";
 import { addProcessMetrics } from "../../../common/observability/process-metrics.ts";
 import { addSeries } from "../../../common/observability/series.ts";
 import type { Delivery } from "../../delivery/delivery.ts";

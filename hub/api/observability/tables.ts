@@ -1,6 +1,6 @@
 import type { Registry } from "prom-client";
 import { addSeries, type Labels } from "../../../common/observability/series.ts";
-import { addTallies, Tally } from "../../../node/observability/tally.ts";
+import { addTallies, Tally } from "../../../common/observability/tally.ts";
 
 // Metrics that change with every message. Unlike prom-client's, they build no text from their labels until a scrape.
 

@@ -1,6 +1,6 @@
 import { type Load, STEP_MS } from "../../contract/cluster/status.ts";
 import { LoadMeter, type Stretch } from "../../observability/load-meter.ts";
-import { Tally } from "../../observability/tally.ts";
+import { Tally } from "../../../common/observability/tally.ts";
 import type { NodeApi } from "../../runtime/node-api.ts";
 import type { MemberStep } from "./report.ts";
 

@@ -271,7 +271,7 @@ export const HUB: readonly Module[] = [
       "node/config/load.ts",
       "node/config/values.ts",
       "node/machine/access/permissions.ts",
-      ...["audit-metrics", "tally"].map((name) => `node/observability/${name}.ts`),
+      "node/observability/audit-metrics.ts",
       ...["api-token", "jwks-download", "tls"].map((name) => `node/security/${name}.ts`),
       "node/service/access/denials.ts",
     ],

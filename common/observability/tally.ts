@@ -1,5 +1,5 @@
 import type { Registry } from "prom-client";
-import { addSeries, type Labels, type SeriesValue } from "../../common/observability/series.ts";
+import { addSeries, type Labels, type SeriesValue } from "./series.ts";
 
 /** Request duration buckets in seconds, from a cached read to a write across continents. */
 export const DURATION_BUCKETS: readonly number[] = [
