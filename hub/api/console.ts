@@ -1,4 +1,4 @@
-import { CONSOLE_HEADERS, ConsoleFiles, PAGE } from "../../node/api/http/console-files.ts";
+import { CONSOLE_HEADERS, ConsoleFiles, PAGE } from "../../common/console-files.ts";
 import { packagePath, VERSION } from "../../common/package.ts";
 import type { About, Setting } from "./about.ts";
 import { AccountRequest } from "../delivery/schema.ts";

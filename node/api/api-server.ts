@@ -14,7 +14,7 @@ import { ETCD_API_VERSION } from "./etcd/version.ts";
 import { EtcdApi } from "./etcd/api.ts";
 import { Gateway } from "./gateway/gateway.ts";
 import { GatewaySockets } from "./gateway/websocket.ts";
-import { ConsoleFiles } from "./http/console-files.ts";
+import { ConsoleFiles } from "../../common/console-files.ts";
 import { HttpApi } from "./http/api.ts";
 import { OwnPages } from "./http/own-page.ts";
 import { Http2Server } from "./http2-server.ts";

@@ -4,7 +4,7 @@ import type { Configuration } from "../../config/configuration.ts";
 import { linkOf } from "../../config/values.ts";
 import { About, CONSOLE_FEATURES } from "../../contract/console.ts";
 import { ConcordError } from "../../../common/errors.ts";
-import { CONSOLE_HEADERS, type ConsoleFiles, CONTENT_TYPES, PAGE } from "./console-files.ts";
+import { CONSOLE_HEADERS, type ConsoleFiles, CONTENT_TYPES, PAGE } from "../../../common/console-files.ts";
 import {
   type EndpointResponse,
   type ApiContext,

@@ -4,7 +4,7 @@ import { createServer, type IncomingMessage, type RequestListener, type Server }
 import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { NextFunction, Request, Response } from "express";
-import { CONSOLE_HEADERS, ConsoleFiles, PAGE } from "../../api/http/console-files.ts";
+import { CONSOLE_HEADERS, ConsoleFiles, PAGE } from "../../../common/console-files.ts";
 import { HEADER_BYTES_MAX, URL_BYTES_MAX } from "../../api/http/exchange.ts";
 import { OwnPages } from "../../api/http/own-page.ts";
 import { rejectionText, sendProblem } from "../../api/http/problem.ts";

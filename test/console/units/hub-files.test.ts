@@ -2,7 +2,7 @@ import { Type } from "typebox";
 import { expect, test } from "vitest";
 import { BUILT_IN } from "../../../hub/connectors/index.ts";
 import { sandbox } from "../../../hub/connectors/sandbox.ts";
-import { CONSOLE_HEADERS } from "../../../node/api/http/console-files.ts";
+import { CONSOLE_HEADERS } from "../../../common/console-files.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
 
 test("the hub serves its console without a token, and reveals no default of a connector", async () => {

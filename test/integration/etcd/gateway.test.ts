@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { afterEach, describe, expect, test } from "vitest";
 import { EtcdApi } from "../../../node/api/etcd/api.ts";
 import { Gateway } from "../../../node/api/gateway/gateway.ts";
-import { ConsoleFiles } from "../../../node/api/http/console-files.ts";
+import { ConsoleFiles } from "../../../common/console-files.ts";
 import { HttpApi } from "../../../node/api/http/api.ts";
 import { OwnPages } from "../../../node/api/http/own-page.ts";
 import { RequestEvents } from "../../../node/api/request-events.ts";

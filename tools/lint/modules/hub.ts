@@ -266,7 +266,7 @@ export const HUB: readonly Module[] = [
       ...history("model/"),
       ...delivery("*"),
       "node/api/gateway/json.ts",
-      ...["console-files", "cors", "exchange", "own-page", "problem"].map((name) => `node/api/http/${name}.ts`),
+      ...["cors", "exchange", "own-page", "problem"].map((name) => `node/api/http/${name}.ts`),
       ...["file-sink", "line", "log", "stdout-sink"].map((name) => `node/audit/${name}.ts`),
       "node/config/load.ts",
       "node/config/values.ts",

@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import { readdir, readFile } from "node:fs/promises";
 import type { IncomingHttpHeaders } from "node:http";
 import { extname, join } from "node:path";
-import { ConcordError } from "../../../common/errors.ts";
-import { packagePath } from "../../../common/package.ts";
+import { ConcordError } from "./errors.ts";
+import { packagePath } from "./package.ts";
 
 export const PAGE = "index.html";
 
