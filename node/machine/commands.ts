@@ -129,6 +129,8 @@ export type Reply =
     }
   | { readonly type: "ok" };
 
+export type RangeReply = Extract<Reply, { type: "range" }>;
+
 /** `rows` from the newest to the oldest; version 0 (and createRevision 0) marks a delete. */
 export interface HistoryReply {
   readonly type: "history";

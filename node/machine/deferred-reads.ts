@@ -1,8 +1,8 @@
 import type { RangeOperation } from "../contract/operations.ts";
 import { Budget, type Sliced } from "./budget.ts";
-import type { Outcome } from "./commands.ts";
+import type { Outcome, RangeReply } from "./commands.ts";
 import { PinnedTask } from "./pinned-task.ts";
-import { type RangeReply, readRange, scansAllKeys } from "./range.ts";
+import { readRange, scansAllKeys } from "./range.ts";
 import type { ReplyMeter } from "./reply-meter.ts";
 import { ALL_CHANGES, type Store, type View } from "./store.ts";
 import type { RowEnds } from "./tables/row-ends.ts";

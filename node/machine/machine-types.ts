@@ -4,6 +4,7 @@ import type { Budget, Sliced } from "./budget.ts";
 import type { ReadReply } from "./commands.ts";
 import type { Decompress } from "./compressed-value.ts";
 import type { MachineLimits } from "./limits.ts";
+import type { PageBytes } from "./pages/page-bytes.ts";
 
 /** An entry's log index and the leader's two timestamps. */
 export interface EntryContext {
@@ -81,12 +82,6 @@ export type ReadResult =
         | "numberInvalid";
       readonly compactRevision: number;
     };
-
-/** A page of the machine's state: a leaf of its tree, under a number that the leaf keeps for life. Or a part of one. */
-export interface PageBytes {
-  readonly number: number;
-  readonly bytes: Bytes;
-}
 
 /** State frozen at one revision: to be paged out to a checkpoint, a peer or a backup. Close it. */
 export interface FrozenState {

@@ -43,7 +43,7 @@ export type { ChangeHistory, Changes } from "./changes.ts";
 export type { Lease } from "./tables/leases.ts";
 export { LEASE_RENEWALS_MAX, LIMIT_CEILINGS, type MachineLimits } from "./limits.ts";
 export * from "./machine-types.ts";
-export { CorruptPageError, NewerStateError } from "./pages/page-bytes.ts";
+export { CorruptPageError, NewerStateError, type PageBytes } from "./pages/page-bytes.ts";
 
 /**
  * The replicated state machine: etcd's MVCC model in memory. Synchronous and deterministic; the same entries give the

@@ -1,14 +1,12 @@
 import type { Bytes, KeyRange, KeyValue, RangeOperation } from "../contract/operations.ts";
 import type { Budget, Sliced } from "./budget.ts";
-import type { Reply } from "./commands.ts";
+import type { RangeReply } from "./commands.ts";
 import { EMPTY, isOpenEnd, isSingleKey } from "./key-range.ts";
 import { rowBytes } from "./reply-meter.ts";
 import { firstSlots, sortSlots } from "./tables/slot-sort.ts";
 import type { Store, View } from "./store.ts";
 import { countBetween, KeyCursor } from "./tables/tree-node.ts";
 import { ValueOrder } from "./value-order.ts";
-
-export type RangeReply = Extract<Reply, { type: "range" }>;
 
 /** Reads a range from a view, or defers it if it is a long one in a write. The root must not change meanwhile. */
 export function* readRange(store: Store, view: View, operation: RangeOperation, budget: Budget): Sliced<RangeReply> {

@@ -8,7 +8,7 @@ import type { ValueReader } from "../machine/tables/key-hints.ts";
 import { currentRequest } from "../observability/channels.ts";
 import type { NodeHandle } from "../observability/events.ts";
 import type { NodeActivity } from "./node-activity.ts";
-import { activityOf } from "./replica/activity.ts";
+import { activityOf } from "./replica/activity-report.ts";
 import { committedLog, fullLog } from "./committed-log.ts";
 import { after, completion, type Eventually } from "./eventually.ts";
 import { BootstrapGate } from "./member/bootstrap-gate.ts";

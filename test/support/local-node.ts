@@ -15,7 +15,7 @@ import type { Command, Member, Outcome } from "../../node/machine/commands.ts";
 import { MEMBER } from "../../node/machine/access/objects.ts";
 import { type Lease, Machine, type ReadResult } from "../../node/machine/machine.ts";
 import { ROW_EXPIRIES_MAX } from "../../node/machine/limits.ts";
-import { activityOf } from "../../node/runtime/replica/activity.ts";
+import { activityOf } from "../../node/runtime/replica/activity-report.ts";
 import type {
   FolderOptions,
   NodeApi,

@@ -3,9 +3,8 @@ import { readObject, writeObject } from "../access/object-fields.ts";
 import type { Stored } from "../access/objects.ts";
 import { violationOf } from "../access/shape.ts";
 import { ACCESS_BUCKETS, type AccessBucket, accessBucketOf, type AccessTable } from "../access/table.ts";
-import type { PageBytes } from "../machine-types.ts";
 import type { Meta } from "./meta.ts";
-import { CorruptPageError, PageReader, PageWriter } from "./page-bytes.ts";
+import { CorruptPageError, type PageBytes, PageReader, PageWriter } from "./page-bytes.ts";
 
 /**
  * A page of users, roles and tokens, numbered far above those of write sessions: one for each bucket.

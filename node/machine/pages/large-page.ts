@@ -1,10 +1,9 @@
 import { invariant } from "../../../common/assert.ts";
-import type { PageBytes } from "../machine-types.ts";
 import { newestReachable, olderReachable, reachableFrom } from "../reachable.ts";
 import { PAGE_KEY_BYTES } from "./page-sizes.ts";
 import type { Store } from "../store.ts";
 import type { Leaf } from "../tables/tree-node.ts";
-import { PageWriter } from "./page-bytes.ts";
+import { type PageBytes, PageWriter } from "./page-bytes.ts";
 import { PageSplitter } from "./page-parts.ts";
 import { type PageMoment, versionBytes, writeKey, writePageHead, writeVersion } from "./pages.ts";
 

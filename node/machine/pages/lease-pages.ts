@@ -1,7 +1,6 @@
 import type { Bytes } from "../../contract/operations.ts";
 import { bucketOf, type FrozenLeases, type Lease, LEASE_BUCKETS, type Leases } from "../tables/leases.ts";
-import type { PageBytes } from "../machine-types.ts";
-import { PageReader, type PageWriter } from "./page-bytes.ts";
+import { type PageBytes, PageReader, type PageWriter } from "./page-bytes.ts";
 
 /**
  * A page of leases, numbered far above those of the tree: one of each bucket.

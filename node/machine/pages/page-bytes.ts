@@ -1,4 +1,11 @@
+import type { Bytes } from "../../contract/operations.ts";
 import { FieldReader, FieldWriter } from "../fields.ts";
+
+/** A page of the machine's state: a leaf of its tree, under a number that the leaf keeps for life. Or a part of one. */
+export interface PageBytes {
+  readonly number: number;
+  readonly bytes: Bytes;
+}
 
 /** A page or the meta is malformed or inconsistent. */
 export class CorruptPageError extends Error {

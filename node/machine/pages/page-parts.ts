@@ -1,6 +1,5 @@
 import { invariant } from "../../../common/assert.ts";
-import type { PageBytes } from "../machine-types.ts";
-import { PageReader, PageWriter } from "./page-bytes.ts";
+import { type PageBytes, PageReader, PageWriter } from "./page-bytes.ts";
 
 /**
  * A page has the whole history of its keys, so it can be of any length. A long one is handled as consecutive parts,

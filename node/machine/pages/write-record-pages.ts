@@ -1,6 +1,5 @@
 import type { Bytes } from "../../contract/operations.ts";
-import type { PageBytes } from "../machine-types.ts";
-import { CorruptPageError, PageReader, type PageWriter } from "./page-bytes.ts";
+import { CorruptPageError, type PageBytes, PageReader, type PageWriter } from "./page-bytes.ts";
 import {
   type FrozenRecords,
   KEY_DIGEST_BYTES,

@@ -1,8 +1,7 @@
 import type { Bytes } from "../../contract/operations.ts";
 import { FIRST_ACCESS_PAGE } from "./access-pages.ts";
 import { EMPTY } from "../key-range.ts";
-import type { PageBytes } from "../machine-types.ts";
-import { CorruptPageError, PageReader, type PageWriter } from "./page-bytes.ts";
+import { CorruptPageError, type PageBytes, PageReader, type PageWriter } from "./page-bytes.ts";
 import type { NumberedWrite } from "../tables/write-lists.ts";
 import { KEY_DIGEST_BYTES, REQUEST_DIGEST_BYTES } from "../tables/write-records.ts";
 import {

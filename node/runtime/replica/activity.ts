@@ -1,7 +1,4 @@
 import type { ReadReply, Reply } from "../../machine/commands.ts";
-import type { NodeActivity } from "../node-activity.ts";
-import type { QueryActivity } from "../queries/queries.ts";
-import type { Replica } from "./replica.ts";
 
 const SLOW_APPLY_MS = 100;
 
@@ -55,28 +52,4 @@ export class Activity {
     if (now - (this.#appliedSince ?? now) > SLOW_APPLY_MS) this.slowApplies += 1;
     this.#appliedSince = undefined;
   }
-}
-
-/** @param replica - undefined if the member belongs to no cluster yet */
-export function activityOf(replica: Replica | undefined): NodeActivity {
-  const { puts, deletes, ranges, txns, slowApplies, lateHeartbeats } = replica?.events.activity ?? new Activity();
-  return {
-    puts,
-    deletes,
-    ranges,
-    txns,
-    slowApplies,
-    lateHeartbeats,
-    repeatedReads: replica?.reads.repeated ?? 0,
-    unconfirmedReads: replica?.reads.unconfirmed ?? 0,
-    removedVersions: replica?.machine.sweptVersions ?? 0,
-    openWatches: replica?.watches.count ?? 0,
-    laggingWatches: replica?.watches.lagging ?? 0,
-    watchedEvents: replica?.watches.events ?? 0,
-    queries: replica && queriesOf(replica),
-  };
-}
-
-function queriesOf({ queries: { activity }, watches }: Replica): QueryActivity {
-  return { ...activity, unread: activity.unread + watches.unread };
 }

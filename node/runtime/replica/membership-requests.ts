@@ -7,7 +7,7 @@ import { type ConfigurationChange, type MemberId, NONE, type Rejection } from ".
 import { findNewcomer } from "./additions.ts";
 import { type Environment, firstRequestNumber } from "../environment.ts";
 import type { Replica } from "./replica.ts";
-import type { Situation } from "./quorum-watch.ts";
+import type { Situation } from "./situation.ts";
 import { type Done, failed, succeeded } from "../settled.ts";
 
 /** Result of a completed membership request. */

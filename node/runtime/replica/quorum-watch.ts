@@ -2,6 +2,7 @@ import { majorityOf, noLeaderSentence, RECOVERY_ADVICE, type Voter } from "../..
 import { NONE } from "../../raft/types.ts";
 import { TICK_MS } from "../constants.ts";
 import type { Replica } from "./replica.ts";
+import type { Situation } from "./situation.ts";
 
 /** Upper estimate of an election's duration. Requests made meanwhile wait for it. */
 const ELECTION_MS = 2_000;
@@ -13,13 +14,6 @@ const UNDECIDED_MS = 10_000;
 /** Delay before the first reminder in the log. It doubles each time, up to an hour. */
 const REMINDER_MS = 30_000;
 const REMINDER_MAX_MS = 3_600_000;
-
-export interface Situation {
-  /** Why there is no leader; undefined while there is one. */
-  readonly noLeader: string | undefined;
-  /** No majority is reachable, and not just briefly, so requests that need a leader can fail immediately. */
-  readonly isLost: boolean;
-}
 
 const LED: Situation = { noLeader: undefined, isLost: false };
 

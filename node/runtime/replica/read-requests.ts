@@ -1,5 +1,5 @@
 import { Pending } from "./pending.ts";
-import type { Situation } from "./quorum-watch.ts";
+import type { Situation } from "./situation.ts";
 import { type Done, failed, succeeded } from "../settled.ts";
 
 interface Waiter {
