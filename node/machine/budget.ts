@@ -1,6 +1,18 @@
 import { invariant } from "../../common/assert.ts";
-import type { DeferredReads } from "./deferred-reads.ts";
+import type { RangeOperation } from "../contract/operations.ts";
+import type { RangeReply } from "./commands.ts";
 import { ReplyMeter } from "./reply-meter.ts";
+import type { Store, View } from "./store.ts";
+
+/** Collects the long ranges of a write, so that they can be read after it. */
+export interface RangeDeferral {
+  /** Whether the range is long enough to be deferred. */
+  takes(operation: RangeOperation): boolean;
+  /** Counts the deleted keys that a range of the write passed over. */
+  countSkipped(keys: number): void;
+  /** Returns the range's reply, which is empty until the range has been read after the write. */
+  add(store: Store, view: View, operation: RangeOperation): RangeReply;
+}
 
 /**
  * How much work is left in the current slice. Work whose size the caller decides is a generator that yields when the
@@ -10,10 +22,10 @@ export class Budget {
   /** Counts the rows that the work returns, across all slices. */
   reply: ReplyMeter;
   /** Takes the long ranges of a write. Undefined for a read. */
-  readonly deferred: DeferredReads | undefined;
+  readonly deferred: RangeDeferral | undefined;
   #left = 0;
 
-  constructor(reply = new ReplyMeter(), deferred?: DeferredReads) {
+  constructor(reply = new ReplyMeter(), deferred?: RangeDeferral) {
     this.reply = reply;
     this.deferred = deferred;
   }

@@ -10,7 +10,6 @@ import type {
   RangeOperation,
   TxnOperation,
 } from "../contract/operations.ts";
-import type { PinnedTask } from "./pinned-task.ts";
 import type { AccessCommand, AccessObject } from "./access/objects.ts";
 
 /** An operation that can be served without the log. A txn must be read-only. */
@@ -206,7 +205,7 @@ export type Outcome =
       /** The command was applied, but its reply was too large and lacks rows. Clients never receive such a reply. */
       readonly isIncomplete?: true;
       /** The reply's long ranges are still empty. This task returns the complete outcome, or must be closed. */
-      readonly deferred?: PinnedTask<Outcome>;
+      readonly deferred?: OutcomeTask;
     }
   | {
       readonly ok: false;
@@ -221,4 +220,12 @@ export interface ChangeEvent {
   readonly row: KeyValue;
   /** Order within one revision, from 0. */
   readonly sub: number;
+}
+
+/** Work in slices that ends with the outcome of a command. */
+export interface OutcomeTask {
+  /** Spends at most `units`. Returns undefined if not finished. */
+  advance(units: number): Outcome | undefined;
+  /** Releases the state that the task reads. Idempotent, and required if the task is abandoned. */
+  close(): void;
 }

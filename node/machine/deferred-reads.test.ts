@@ -2,10 +2,9 @@ import { expect, test } from "vitest";
 import { BOOTSTRAP_NEWEST, bytes, Fixture, named, OPTIONS } from "../../test/model/machine-fixture.ts";
 import { put, range, remove, txn } from "../../test/model/machine-fixture.ts";
 import { plain } from "../../test/model/naive-machine.ts";
-import type { Command, Outcome } from "./commands.ts";
+import type { Command, Outcome, OutcomeTask } from "./commands.ts";
 import { completed } from "./deferred-reads.ts";
 import type { EntryContext } from "./machine-types.ts";
-import type { PinnedTask } from "./pinned-task.ts";
 
 const KEYS = 300;
 const keyOf = (at: number): string => `k${String(at).padStart(3, "0")}`;
@@ -19,7 +18,7 @@ function filled(): Fixture {
 }
 
 /** Applies a write in one short slice, and returns its deferred reads. */
-function deferredOf({ machine }: Fixture, command: Command, more: Partial<EntryContext> = {}): PinnedTask<Outcome> {
+function deferredOf({ machine }: Fixture, command: Command, more: Partial<EntryContext> = {}): OutcomeTask {
   machine.start({ index: machine.appliedIndex + 1, clusterTimeMs: 0, wallTimeMs: 0, ...more }, command);
   const outcome = machine.advance(20);
   if (outcome?.ok !== true || outcome.deferred === undefined) throw new Error("The write did not defer its ranges");

@@ -1,6 +1,6 @@
 import type { RangeOperation } from "../contract/operations.ts";
-import { Budget, type Sliced } from "./budget.ts";
-import type { Outcome, RangeReply } from "./commands.ts";
+import { Budget, type RangeDeferral, type Sliced } from "./budget.ts";
+import type { Outcome, OutcomeTask, RangeReply } from "./commands.ts";
 import { PinnedTask } from "./pinned-task.ts";
 import { readRange, scansAllKeys } from "./range.ts";
 import type { ReplyMeter } from "./reply-meter.ts";
@@ -29,7 +29,7 @@ interface DeferredRead {
  * Collects the long ranges of the write that is being applied. The state never depends on their rows, so they are read
  * afterwards, from the state that each one saw, while later writes are applied (ADR 53).
  */
-export class DeferredReads {
+export class DeferredReads implements RangeDeferral {
   #reads: DeferredRead[] = [];
   #ends: EndsInWrite | undefined;
   #skipped = 0;
@@ -38,12 +38,10 @@ export class DeferredReads {
     return scansAllKeys(operation) || (this.#skipped > SKIPPED_MAX && !operation.countOnly);
   }
 
-  /** Counts the deleted keys that a range of the write passed over. */
   countSkipped(keys: number): void {
     this.#skipped += keys;
   }
 
-  /** Returns the range's reply, which is empty until the task of `finish` is done. */
   add(store: Store, view: View, operation: RangeOperation): RangeReply {
     const reply: RangeReply = { type: "range", rows: [], count: 0, more: false };
     if (store.isWriting) this.#ends ??= { ...store.ends.inWrite(), revision: store.revision };
@@ -77,7 +75,7 @@ export class DeferredReads {
 }
 
 /** Advances a command to its end, and then its deferred reads. */
-export function completed(task: Pick<PinnedTask<Outcome>, "advance">): Outcome {
+export function completed(task: Pick<OutcomeTask, "advance">): Outcome {
   let outcome: Outcome | undefined;
   while (outcome === undefined) outcome = task.advance(Number.MAX_SAFE_INTEGER);
   return outcome.ok && outcome.deferred !== undefined ? completed(outcome.deferred) : outcome;

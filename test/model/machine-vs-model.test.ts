@@ -4,7 +4,7 @@ import { zstdCompressSync } from "node:zlib";
 import { describe, expect, it } from "vitest";
 import fc from "fast-check";
 import { compressedValue, COMPRESSION, decompressValue } from "../../node/codec/value.ts";
-import type { Command, Outcome } from "../../node/machine/commands.ts";
+import type { Command, Outcome, OutcomeTask } from "../../node/machine/commands.ts";
 import {
   type FrozenState,
   type Idempotency,
@@ -12,7 +12,6 @@ import {
   type MachineOptions,
   type ReadTask,
 } from "../../node/machine/machine.ts";
-import type { PinnedTask } from "../../node/machine/pinned-task.ts";
 import { completed } from "../../node/machine/deferred-reads.ts";
 import { isPart } from "../../node/machine/pages/page-parts.ts";
 import {
@@ -277,7 +276,7 @@ class Pair {
   #frozen: FrozenState | undefined;
   #frozenDirty = false;
   #frozenEnds = new Map<string, number>();
-  #reads: { readonly task: ReadTask | PinnedTask<Outcome>; readonly expected: unknown }[] = [];
+  #reads: { readonly task: ReadTask | OutcomeTask; readonly expected: unknown }[] = [];
   #index = 0;
   /** The client of each session has received the responses to all writes below this number. */
   readonly #acknowledgedBelow = [10, 10, 10];

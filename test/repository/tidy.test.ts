@@ -147,10 +147,9 @@ test("there are no import cycles", () => {
   expect(cycles).toEqual([]);
 });
 
-test("no more than five files of the hub form a loop, counting imports of types", () => {
-  const hub = SOURCES.filter((path) => path.startsWith("hub/"));
-  const graph = new Map(hub.map((path) => [path, imports(path).map(({ to }) => to)]));
-  const reached = new Map(hub.map((path) => [path, new Set(graph.get(path))]));
+test("no more than five source files form a loop, counting imports of types", () => {
+  const graph = new Map(SOURCES.map((path) => [path, imports(path).map(({ to }) => to)]));
+  const reached = new Map(SOURCES.map((path) => [path, new Set(graph.get(path))]));
   // The iteration of a set includes what is added to it meanwhile.
   for (const found of reached.values()) for (const each of found) for (const to of graph.get(each) ?? []) found.add(to);
   const loops = [...reached].map(([path, found]) => [...found].filter((each) => reached.get(each)?.has(path)));

@@ -1,13 +1,13 @@
 import type { Card } from "../../codec/card.ts";
 import type { Found } from "../../transport/discovery.ts";
-import type { Member } from "../member/member.ts";
+import type { MemberHost } from "../member/member-host.ts";
 import type { Contacts } from "./contacts.ts";
 import type { JoinOptions } from "./options.ts";
 import type { Sighting } from "./rules/rivals.ts";
 
 /** The state and the operations that `Joining` shares with its parts. */
 export interface JoinContext {
-  readonly member: Member;
+  readonly member: MemberHost;
   readonly options: JoinOptions;
   readonly contacts: Contacts;
   /** The result of the last search, which is undefined until the first has ended. */

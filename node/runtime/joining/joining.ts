@@ -4,7 +4,7 @@ import { Machine } from "../../machine/machine.ts";
 import { NONE } from "../../raft/types.ts";
 import type { Found } from "../../transport/discovery.ts";
 import type { Meeting, Peer } from "../../transport/transport.ts";
-import type { Member } from "../member/member.ts";
+import type { MemberHost } from "../member/member-host.ts";
 import { idsOf } from "../member/notes.ts";
 import type { Replica } from "../replica/replica.ts";
 import { Autopilot } from "./autopilot.ts";
@@ -50,7 +50,7 @@ const FAREWELL_MS = 1_000;
 
 /** Takes a replica into its cluster, keeps it there, and takes it out again, by exchanging cards (adr/0058). */
 export class Joining {
-  readonly #member: Member;
+  readonly #member: MemberHost;
   readonly #options: JoinOptions;
   readonly #context: JoinContext;
   readonly #contacts: Contacts;
@@ -76,7 +76,7 @@ export class Joining {
   #cancelRound: () => void = () => undefined;
   #stopped = false;
 
-  constructor(member: Member, options: JoinOptions) {
+  constructor(member: MemberHost, options: JoinOptions) {
     const { environment, logger } = member.options;
     this.#member = member;
     this.#options = options;

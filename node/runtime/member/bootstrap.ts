@@ -5,7 +5,7 @@ import { Machine } from "../../machine/machine.ts";
 import { NONE } from "../../raft/types.ts";
 import type { ProbeResponse } from "../../transport/transport.ts";
 import { BootstrapReport } from "./bootstrap-report.ts";
-import type { Member } from "./member.ts";
+import type { MemberHost } from "./member-host.ts";
 import type { BootstrapPeer } from "./member-options.ts";
 import type { Replica } from "../replica/replica.ts";
 
@@ -19,6 +19,8 @@ const REQUEST_TIMEOUT_MS = 5_000;
 /** Longest expected delay between a cluster adding a member and that member learning of it. */
 const JOINING_MS = 5_000;
 
+type BootstrapHost = Pick<MemberHost, "options" | "memberId" | "transport" | "seen" | "problems" | "bootstrap" | "see">;
+
 /**
  * Probes the other initial members while this member's disk is empty. The first member by name (so the order of the
  * list does not matter) bootstraps the cluster once all others report "empty, same token, same list". The others wait
@@ -26,7 +28,7 @@ const JOINING_MS = 5_000;
  * instead of joining as a different member.
  */
 export class BootstrapWait {
-  readonly #member: Member;
+  readonly #member: BootstrapHost;
   readonly #responses = new Map<string, ProbeResponse>();
   /** The machine version at which each peer responded. */
   readonly #versions = new Map<string, number>();
@@ -37,7 +39,7 @@ export class BootstrapWait {
   #stopped = false;
   #bootstrap = false;
 
-  constructor(member: Member) {
+  constructor(member: BootstrapHost) {
     this.#member = member;
     this.#report = new BootstrapReport(member.options);
   }

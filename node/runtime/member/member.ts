@@ -16,6 +16,7 @@ import { CheckpointSlots } from "../replica/checkpoint-slots.ts";
 import { membersConfiguration } from "../replica/members-configuration.ts";
 import { firstMachine, type NewCluster, writeFirstState } from "./first-machine.ts";
 import { BootstrapWait } from "./bootstrap.ts";
+import type { MemberHost, MemberState } from "./member-host.ts";
 import type { MemberOptions } from "./member-options.ts";
 import { findTwin, ignoredList, probedMembers } from "./startup-checks.ts";
 import { type RecoveredState, recoverState } from "./recovery.ts";
@@ -26,14 +27,12 @@ import { Replica } from "../replica/replica.ts";
 
 type FullLog = Extract<OpenedLog, { readonly type: "opened" }>;
 
-export type MemberState = "waiting" | "founding" | "running" | "recovering" | "removed" | "failed";
-
 /**
  * The lifecycle of a member. With an empty disk it waits to bootstrap a cluster or to be adopted by one; with a log it
  * rejoins its cluster. It always becomes a member through one durable record, written before it sends any message as
  * one.
  */
-export class Member {
+export class Member implements MemberHost {
   readonly #options: MemberOptions;
   readonly slots: CheckpointSlots;
   /** Identifies this member in its events. */
@@ -86,12 +85,10 @@ export class Member {
     return this.#wait?.absent ?? [];
   }
 
-  /** A cluster that this member saw while it belonged to none, or empty. */
   get seen(): string {
     return this.#seen;
   }
 
-  /** Sentences on why this member is not in a working cluster, beyond what its state says. */
   get problems(): readonly string[] {
     const replica = this.#replica;
     const isLost = this.clusterId === "" && this.#seen !== "";
@@ -146,7 +143,6 @@ export class Member {
     this.#startTransport(done);
   }
 
-  /** Bootstraps a cluster with this member as its only voter. Fails if the member already belongs to a cluster. */
   bootstrap(cluster: NewCluster, done: (error: Error | undefined) => void): void {
     let machine: Machine;
     try {
@@ -166,7 +162,6 @@ export class Member {
     return { id: this.memberId, name, peerUrls, clientUrls, learner: false, joined: true };
   }
 
-  /** The reason why this member cannot bootstrap a cluster, if any. */
   get cannotBootstrap(): ConcordError | undefined {
     if (this.#state === "waiting" && this.clusterId === "" && this.#adopting === "") return undefined;
     const message = `This member belongs to cluster ${this.clusterId || this.#adopting}`;
@@ -208,14 +203,12 @@ export class Member {
     });
   }
 
-  /** Records that a cluster exists, so that this member never founds another. */
   see(clusterId: string): void {
     if (clusterId === this.#seen) return;
     this.#seen = clusterId;
     if (this.note("seen-cluster", clusterId)) this.transport.setIdentity(this.#transportIdentity());
   }
 
-  /** Replaces a released or dismissed ID. The log and the state stay, since they are the cluster's too. */
   takeNewId(): void {
     const { environment, notes, logger } = this.#options;
     const formerId = this.memberId;
@@ -229,12 +222,10 @@ export class Member {
     logger.info("This member joins its cluster again under a new ID", { event: "join.returning", formerId, memberId });
   }
 
-  /** Stops this member because an administrator has removed it. */
   expel(): void {
     this.#end("removed", new ConcordError("CONCORD_MEMBER_REMOVED", this.joining && EXPELLED));
   }
 
-  /** Stops this member because it cannot continue. */
   fail(error: Error): void {
     this.#end("failed", error);
   }
@@ -416,7 +407,6 @@ export class Member {
     return this.#log;
   }
 
-  /** Returns false if the disk has failed, which stops the member. */
   note(note: Note, text: string): boolean {
     try {
       this.#options.notes.write(note, text);

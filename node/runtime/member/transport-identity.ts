@@ -2,13 +2,16 @@ import { protocolOf } from "../../codec/handshake.ts";
 import { NONE } from "../../raft/types.ts";
 import type { LogIdentity } from "../../storage/log-store.ts";
 import type { TransportIdentity } from "../../transport/transport.ts";
-import type { Member } from "./member.ts";
+import type { MemberHost } from "./member-host.ts";
 import { bootstrapList } from "./member-options.ts";
 
+type IdentityHost = Pick<MemberHost, "options" | "replica" | "seen">;
+
 /** Returns what a member presents in its handshakes now. */
-export function transportIdentity({ options, replica, seen }: Member, identity: LogIdentity): TransportIdentity {
+export function transportIdentity({ options, replica, seen }: IdentityHost, identity: LogIdentity): TransportIdentity {
   const { token, initialCluster, initialClusterState, notes } = options;
-  const [hasList, isMember] = [options.join === undefined, identity.clusterId !== ""];
+  const hasList = options.join === undefined;
+  const isMember = identity.clusterId !== "";
   return {
     ...identity,
     // A replica that joins by itself may have another name than the one that it wrote to its log.

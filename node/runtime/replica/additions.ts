@@ -4,11 +4,13 @@ import type { Member } from "../../machine/commands.ts";
 import type { Machine } from "../../machine/machine.ts";
 import { NONE } from "../../raft/types.ts";
 import type { ProbeResponse } from "../../transport/transport.ts";
-import type { Replica } from "./replica.ts";
+import type { ReplicaHost } from "./replica-host.ts";
 import { type Done, failed, succeeded } from "../settled.ts";
 
 /** Probe timeout. A host that does not exist yet never responds, and the add request must not wait for it. */
 const PROBE_TIMEOUT_MS = 1_000;
+
+export type AdditionHost = Pick<ReplicaHost, "environment" | "transport" | "machine" | "stopped">;
 
 /**
  * Identifies the member to add. A process already waiting at the address generated its ID with its data directory, and
@@ -17,7 +19,12 @@ const PROBE_TIMEOUT_MS = 1_000;
  * @param name - the required name. If empty, any name is accepted and the process need not be running yet; its ID is
  * then generated here and assigned when it starts.
  */
-export function findNewcomer(replica: Replica, name: string, peerUrls: readonly string[], done: Done<Member>): void {
+export function findNewcomer(
+  replica: AdditionHost,
+  name: string,
+  peerUrls: readonly string[],
+  done: Done<Member>,
+): void {
   const { environment, transport, machine } = replica;
   const member = { name, peerUrls, clientUrls: [], learner: true, joined: false };
   let open = true;

@@ -1,6 +1,6 @@
 import { sizeText } from "../../contract/health/space.ts";
 import { type Index, type Message, NONE } from "../../raft/types.ts";
-import type { Replica } from "./replica.ts";
+import type { ReplicaHost } from "./replica-host.ts";
 
 /** A follower that lacks committed entries for less than this is only a moment behind. */
 const BEHIND_MS = 1_000;
@@ -13,9 +13,11 @@ export interface CatchUpProgress {
   readonly receivedBytes: number;
 }
 
+type CatchUpHost = Pick<ReplicaHost, "environment" | "logger" | "core">;
+
 /** Tracks and logs the progress of a follower that is receiving a snapshot or a backlog of entries. */
 export class CatchUp {
-  readonly #replica: Replica;
+  readonly #replica: CatchUpHost;
   /** The commit index in the leader's latest append. */
   #leaderCommit: Index = 0;
   #entryBytes = 0;
@@ -23,7 +25,7 @@ export class CatchUp {
   #behindSince = Infinity;
   #reportAt = Infinity;
 
-  constructor(replica: Replica) {
+  constructor(replica: CatchUpHost) {
     this.#replica = replica;
   }
 

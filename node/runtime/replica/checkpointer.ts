@@ -8,8 +8,8 @@ import { paced } from "./checkpoint-pace.ts";
 import type { CheckpointSlot, CheckpointSlots } from "./checkpoint-slots.ts";
 import { writeFrozen, writeFullCheckpoint } from "./checkpoint-writing.ts";
 import { membersConfiguration } from "./members-configuration.ts";
-import { Purger } from "./purger.ts";
-import type { Replica } from "./replica.ts";
+import { Purger, type PurgerHost } from "./purger.ts";
+import type { ReplicaHost } from "./replica-host.ts";
 import { WriteLoad } from "./write-load.ts";
 
 /** A checkpoint is due after this much log, an _interval_, which a restart replays in about half a second. */
@@ -60,11 +60,14 @@ interface LoggedGroup {
   readonly bytes: number;
 }
 
+type CheckpointerHost = PurgerHost &
+  Pick<ReplicaHost, "options" | "logHolds" | "events" | "core" | "betweenEntries" | "fatal">;
+
 /** Writes the machine's changed pages to the checkpoint store as the log grows, and releases the log before it. */
 export class Checkpointer {
   readonly load: WriteLoad;
   readonly purger: Purger;
-  readonly #replica: Replica;
+  readonly #replica: CheckpointerHost;
   readonly #slots: CheckpointSlots;
   readonly #log: LogStore;
   readonly #switching: () => boolean;
@@ -93,7 +96,7 @@ export class Checkpointer {
   #stopped = false;
 
   /** @param switching - whether a snapshot from the leader is about to replace the state */
-  constructor(replica: Replica, slots: CheckpointSlots, log: LogStore, switching: () => boolean) {
+  constructor(replica: CheckpointerHost, slots: CheckpointSlots, log: LogStore, switching: () => boolean) {
     this.load = new WriteLoad(replica.environment.real ?? replica.environment);
     this.purger = new Purger(replica, log);
     this.#recoveredIndex = replica.status.lastIndex;

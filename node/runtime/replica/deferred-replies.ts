@@ -1,13 +1,15 @@
 import type { Outcome } from "../../machine/commands.ts";
 import type { Entry } from "../../raft/types.ts";
 import { FIRST_UNITS } from "../read-scheduler.ts";
-import type { Replica } from "./replica.ts";
+import type { ReplicaHost } from "./replica-host.ts";
+
+type ReplyHost = Pick<ReplicaHost, "proposals" | "scheduler" | "fatal">;
 
 /**
  * Settles the write of an applied entry. If its reply has deferred ranges, they are first read in turns with other
  * reads. The write stays in flight meanwhile, so its deadline or a shutdown ends that work.
  */
-export function settleApplied(replica: Replica, { index, term }: Entry, outcome: Outcome | undefined): void {
+export function settleApplied(replica: ReplyHost, { index, term }: Entry, outcome: Outcome | undefined): void {
   const { proposals } = replica;
   const task = outcome?.ok === true ? outcome.deferred : undefined;
   if (task === undefined) {

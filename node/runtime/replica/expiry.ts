@@ -1,6 +1,6 @@
 import { compareBytes } from "../../machine/key-range.ts";
 import { ROW_EXPIRIES_MAX } from "../../machine/limits.ts";
-import type { Replica } from "./replica.ts";
+import type { ReplicaHost } from "./replica-host.ts";
 
 /** Limit on expiries proposed per tick, so that many leases expiring together do not delay other work. */
 const EXPIRIES_PER_TICK = 200;
@@ -12,17 +12,19 @@ const TIMEOUT_MS = 5_000;
  */
 const TIME_STEP_MS = 500;
 
+type ExpiryHost = Pick<ReplicaHost, "machine" | "clusterTimeMs" | "propose">;
+
 /**
  * Expires leases and rows while this member leads. Its clock only decides when to propose: the entry names the observed
  * deadline and is a no-op if that has moved, and its stamp is compared again when it is applied.
  */
 export class Expiry {
-  readonly #replica: Replica;
+  readonly #replica: ExpiryHost;
   readonly #ending = new Set<bigint>();
   #endingRows = false;
   #advancing = false;
 
-  constructor(replica: Replica) {
+  constructor(replica: ExpiryHost) {
     this.#replica = replica;
   }
 

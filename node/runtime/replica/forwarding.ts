@@ -4,14 +4,22 @@ import { decodeOutcome, encodeOutcome } from "../../codec/outcome.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Outcome } from "../../machine/commands.ts";
 import { type MemberId, NONE } from "../../raft/types.ts";
-import type { Replica } from "./replica.ts";
+import type { MembershipRequests } from "./membership-requests.ts";
+import type { ReplicaHost } from "./replica-host.ts";
 import type { Settled } from "../settled.ts";
+
+interface ForwardingHost extends Pick<
+  ReplicaHost,
+  "environment" | "proposals" | "events" | "memberId" | "core" | "submit" | "send" | "schedule"
+> {
+  readonly membership: Pick<MembershipRequests, "answered" | "serve">;
+}
 
 /** Forwards this member's writes to the leader, and serves writes forwarded by other members. */
 export class Forwarding {
-  readonly #replica: Replica;
+  readonly #replica: ForwardingHost;
 
-  constructor(replica: Replica) {
+  constructor(replica: ForwardingHost) {
     this.#replica = replica;
   }
 

@@ -2,17 +2,22 @@ import { CodecError } from "../../codec/bytes.ts";
 import { decodeMessage } from "../../codec/message.ts";
 import type { MemberId, Message } from "../../raft/types.ts";
 import { GROUP_ID } from "../constants.ts";
+import type { CatchUp } from "./catch-up.ts";
 import type { Forwarding } from "./forwarding.ts";
 import type { Outbox } from "./outbox.ts";
-import type { Replica } from "./replica.ts";
+import type { ReplicaHost } from "./replica-host.ts";
+
+interface InboxHost extends Pick<ReplicaHost, "logger" | "core" | "step"> {
+  readonly catchUp: Pick<CatchUp, "received">;
+}
 
 /** Decodes the frames of other members, and passes each message to the part of the replica that handles it. */
 export class Inbox {
-  readonly #replica: Replica;
+  readonly #replica: InboxHost;
   readonly #outbox: Outbox;
   readonly #forwarding: Forwarding;
 
-  constructor(replica: Replica, outbox: Outbox, forwarding: Forwarding) {
+  constructor(replica: InboxHost, outbox: Outbox, forwarding: Forwarding) {
     this.#replica = replica;
     this.#outbox = outbox;
     this.#forwarding = forwarding;

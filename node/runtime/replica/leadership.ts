@@ -1,6 +1,7 @@
 import { NONE } from "../../raft/types.ts";
+import type { MembershipRequests } from "./membership-requests.ts";
 import type { Seen } from "./replica-events.ts";
-import type { Replica } from "./replica.ts";
+import type { ReplicaHost } from "./replica-host.ts";
 import { LeaderClock } from "./stamps.ts";
 
 /**
@@ -9,9 +10,16 @@ import { LeaderClock } from "./stamps.ts";
  */
 const FORMER_LEADER_MS = 1_000;
 
+interface LeadershipHost extends Pick<
+  ReplicaHost,
+  "environment" | "logger" | "proposals" | "events" | "memberId" | "core" | "machine"
+> {
+  readonly membership: Pick<MembershipRequests, "lost">;
+}
+
 /** Observes role, term and leader once per loop iteration, and tracks whether this member is in office. */
 export class Leadership {
-  readonly #replica: Replica;
+  readonly #replica: LeadershipHost;
   readonly #onLost: () => void;
   readonly #listeners = new Set<() => void>();
   /** State at the last observation. */
@@ -19,7 +27,7 @@ export class Leadership {
   #clock: LeaderClock | undefined;
 
   /** @param onLost - called when this member loses leadership */
-  constructor(replica: Replica, onLost: () => void) {
+  constructor(replica: LeadershipHost, onLost: () => void) {
     this.#replica = replica;
     this.#onLost = onLost;
     const { role, term, leader } = replica.core;

@@ -1,7 +1,7 @@
 import type { ErrorCode } from "../../../common/errors.ts";
 import type { Outcome } from "../../machine/commands.ts";
 import { LEASE_RENEWALS_MAX } from "../../machine/machine.ts";
-import type { Replica } from "./replica.ts";
+import type { ReplicaHost } from "./replica-host.ts";
 import { type Done, failed, succeeded } from "../settled.ts";
 
 interface Renewal {
@@ -14,12 +14,14 @@ interface Renewal {
 const WAITING_MAX = 100_000;
 const LOST_WITH_LEADER: ReadonlySet<ErrorCode> = new Set(["CONCORD_OUTCOME_UNKNOWN", "CONCORD_LEADER_CHANGED"]);
 
+type RenewalHost = Pick<ReplicaHost, "environment" | "stopped" | "propose">;
+
 /** Batches the lease renewals of one iteration into an entry. They are writes, so they survive a leader change. */
 export class LeaseRenewals {
-  readonly #replica: Replica;
+  readonly #replica: RenewalHost;
   #waiting: Renewal[] = [];
 
-  constructor(replica: Replica) {
+  constructor(replica: RenewalHost) {
     this.#replica = replica;
   }
 

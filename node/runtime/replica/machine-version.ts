@@ -3,7 +3,21 @@ import { isUnclaimed, type Member } from "../../machine/commands.ts";
 import type { Term } from "../../raft/types.ts";
 import type { ProbeResponse } from "../../transport/transport.ts";
 import { type Done, failed, succeeded } from "../settled.ts";
-import type { Replica } from "./replica.ts";
+import type { ReplicaHost } from "./replica-host.ts";
+
+type VersionHost = Pick<
+  ReplicaHost,
+  | "options"
+  | "environment"
+  | "transport"
+  | "memberId"
+  | "core"
+  | "machine"
+  | "status"
+  | "stopped"
+  | "inOffice"
+  | "submit"
+>;
 
 /**
  * Raises the machine version once all members support it, and locks out older releases from then on.
@@ -12,11 +26,11 @@ import type { Replica } from "./replica.ts";
  * intact. It continues when it is upgraded again.
  */
 export class MachineVersion {
-  readonly #replica: Replica;
+  readonly #replica: VersionHost;
   #enforced = 1;
   #proposed: { readonly term: Term; readonly version: number } | undefined;
 
-  constructor(replica: Replica) {
+  constructor(replica: VersionHost) {
     this.#replica = replica;
   }
 

@@ -4,9 +4,10 @@ import { ConcordError, ERROR_TABLE, type ErrorCode } from "../../../common/error
 import { isUnclaimed, type Member } from "../../machine/commands.ts";
 import { quorumOf } from "../../raft/quorum.ts";
 import { type ConfigurationChange, type MemberId, NONE, type Rejection } from "../../raft/types.ts";
-import { findNewcomer } from "./additions.ts";
+import { type AdditionHost, findNewcomer } from "./additions.ts";
 import { type Environment, firstRequestNumber } from "../environment.ts";
-import type { Replica } from "./replica.ts";
+import type { MachineVersion } from "./machine-version.ts";
+import type { ReplicaHost } from "./replica-host.ts";
 import type { Situation } from "./situation.ts";
 import { type Done, failed, succeeded } from "../settled.ts";
 
@@ -74,13 +75,23 @@ const TRY_NEXT_MEMBER: ReadonlySet<string> = new Set([
   "CONCORD_STOPPED",
 ]);
 
+interface MembershipHost
+  extends
+    AdditionHost,
+    Pick<
+      ReplicaHost,
+      "memberId" | "core" | "status" | "inOffice" | "onLeadershipChange" | "step" | "send" | "schedule"
+    > {
+  readonly version: Pick<MachineVersion, "rising" | "require" | "propose">;
+}
+
 /**
  * Membership changes, machine version changes and leadership transfers. Any member accepts them, and the leader
  * executes them. A request survives a leader change: IDs are never reused, so it is safe to retry a change at the next
  * leader, which detects if it was already made.
  */
 export class MembershipRequests {
-  readonly #replica: Replica;
+  readonly #replica: MembershipHost;
   readonly #environment: Environment;
   #waiting: Waiting[] = [];
   /** Requests in this leader's log, by index. */
@@ -90,7 +101,7 @@ export class MembershipRequests {
   #nextRequestId: number;
   #leaderSince = -Infinity;
 
-  constructor(replica: Replica, environment: Environment) {
+  constructor(replica: MembershipHost, environment: Environment) {
     this.#replica = replica;
     this.#environment = environment;
     this.#nextRequestId = firstRequestNumber(environment);

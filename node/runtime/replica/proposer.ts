@@ -3,20 +3,22 @@ import { encodeTrace } from "../../codec/trace.ts";
 import { GROUP_ID } from "../constants.ts";
 import { failed } from "../settled.ts";
 import type { Proposal } from "./proposals.ts";
-import type { Replica } from "./replica.ts";
+import type { ReplicaHost } from "./replica-host.ts";
 import type { Stamps } from "./stamps.ts";
-import { TenantAdmission } from "./tenant-admission.ts";
+import { type AdmissionHost, TenantAdmission } from "./tenant-admission.ts";
 
 /** Each buffer costs several microseconds to allocate and free, and the log keeps consecutive entries anyway. */
 const BUFFER_BYTES = 64 << 10;
 
+type ProposerHost = AdmissionHost & Pick<ReplicaHost, "events">;
+
 /** Turns the writes that wait at the leader into log entries. */
 export class Proposer {
-  readonly #replica: Replica;
+  readonly #replica: ProposerHost;
   readonly #memory = new EntryMemory(BUFFER_BYTES);
   readonly #tenants: TenantAdmission;
 
-  constructor(replica: Replica) {
+  constructor(replica: ProposerHost) {
     this.#replica = replica;
     this.#tenants = new TenantAdmission(replica);
   }

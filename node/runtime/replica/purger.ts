@@ -1,6 +1,6 @@
 import { ConcordError } from "../../../common/errors.ts";
 import type { LogStore } from "../../storage/log-store.ts";
-import type { Replica } from "./replica.ts";
+import type { ReplicaHost } from "./replica-host.ts";
 
 /** A member that compacts purges at most this often by itself, because each purge writes a full checkpoint. */
 const PERIOD_MS = 3_600_000;
@@ -12,6 +12,10 @@ const SEGMENT_WAIT_MS = 20_000;
 
 type Done = (error: Error | undefined) => void;
 
+export interface PurgerHost extends Pick<ReplicaHost, "environment" | "logger" | "machine" | "status" | "stopped"> {
+  readonly checkpointer: { rewrite(done: (index: number | undefined) => void): void };
+}
+
 /**
  * Removes compacted history from a member's disk. Compaction alone leaves it in the log's segments, which an idle
  * member never replaces, and in pages that an incremental checkpoint has not rewritten or LevelDB has not merged.
@@ -20,7 +24,7 @@ type Done = (error: Error | undefined) => void;
  * Followers and continuous backups do not notice it, because they are served from the log in memory.
  */
 export class Purger {
-  readonly #replica: Replica;
+  readonly #replica: PurgerHost;
   readonly #log: LogStore;
   #waiting: Done[] = [];
   #running: Done[] | undefined;
@@ -29,7 +33,7 @@ export class Purger {
   #cancelCheck: () => void;
   #cancelPoll = (): void => undefined;
 
-  constructor(replica: Replica, log: LogStore) {
+  constructor(replica: PurgerHost, log: LogStore) {
     this.#replica = replica;
     this.#log = log;
     this.#cancelCheck = this.#checkAfter(CHECK_MS);

@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
-import { QuorumWatch } from "./quorum-watch.ts";
-import type { Replica } from "./replica.ts";
+import { type QuorumHost, QuorumWatch } from "./quorum-watch.ts";
 
 const IDS = ["a", "b", "c"];
 
@@ -23,7 +22,7 @@ function watched(electionTimeoutTicks = 30) {
       error: (message: string) => void lines.push(`error ${message}`),
       info: (message: string) => void lines.push(`info ${message}`),
     },
-  } as unknown as Replica;
+  } as unknown as QuorumHost;
   return { seen, lines, watch: new QuorumWatch(replica) };
 }
 

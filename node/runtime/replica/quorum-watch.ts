@@ -1,7 +1,7 @@
 import { majorityOf, noLeaderSentence, RECOVERY_ADVICE, type Voter } from "../../contract/health/no-leader.ts";
 import { NONE } from "../../raft/types.ts";
 import { TICK_MS } from "../constants.ts";
-import type { Replica } from "./replica.ts";
+import type { ReplicaHost } from "./replica-host.ts";
 import type { Situation } from "./situation.ts";
 
 /** Upper estimate of an election's duration. Requests made meanwhile wait for it. */
@@ -17,16 +17,18 @@ const REMINDER_MAX_MS = 3_600_000;
 
 const LED: Situation = { noLeader: undefined, isLost: false };
 
+export type QuorumHost = Pick<ReplicaHost, "logger" | "transport" | "memberId" | "core" | "machine">;
+
 /** Monitors whether there is a leader. Logs its loss, periodic reminders, and the recovery. */
 export class QuorumWatch {
-  readonly #replica: Replica;
+  readonly #replica: QuorumHost;
   /** Monotonic ms; undefined while there is a leader. */
   #leaderlessSince: number | undefined;
   #isOverdue = false;
   #reportAt = 0;
   #pauseMs = 0;
 
-  constructor(replica: Replica) {
+  constructor(replica: QuorumHost) {
     this.#replica = replica;
   }
 

@@ -29,6 +29,7 @@ import { type Proposal, Proposals } from "./proposals.ts";
 import { Proposer } from "./proposer.ts";
 import { ReadRequests } from "./read-requests.ts";
 import { ReplicaEvents } from "./replica-events.ts";
+import type { ReplicaHost } from "./replica-host.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
 import { Provenance } from "../inspection/provenance.ts";
@@ -50,7 +51,7 @@ const READIES_PER_ITERATION = 8;
  * 1. propose or forward the collected requests, 2. take the core's `Ready`, 3. send, 4. write to the log,
  * 5. once durable, notify the core and send dependent messages, 6. apply committed entries, 7. respond.
  */
-export class Replica {
+export class Replica implements ReplicaHost {
   readonly options: ReplicaOptions;
   readonly proposals: Proposals;
   readonly reads: ReadRequests;
@@ -145,7 +146,6 @@ export class Replica {
     return this.#machine;
   }
 
-  /** Copies state, so the loop queries the core directly instead. */
   get status(): Status {
     return this.#core.status();
   }
@@ -154,12 +154,10 @@ export class Replica {
     return this.#stopped;
   }
 
-  /** This member leads, and has applied an entry of its own term: its state is current and its clock runs. */
   get inOffice(): boolean {
     return this.#leadership.clock !== undefined;
   }
 
-  /** Cluster time by this leader's clock, or undefined if it is not in office. */
   get clusterTimeMs(): number | undefined {
     return this.#leadership.clock?.stamps().clusterTimeMs;
   }
@@ -169,7 +167,6 @@ export class Replica {
     return this.proposals.unresolved + this.reads.unresolved;
   }
 
-  /** Whether no command is partly applied, so that the machine can be frozen. */
   get betweenEntries(): boolean {
     return !this.#applyQueue.inEntry;
   }
@@ -188,7 +185,6 @@ export class Replica {
     this.schedule();
   }
 
-  /** Calls `listener` whenever the role, the term or the known leader changes. */
   onLeadershipChange(listener: () => void): () => void {
     return this.#leadership.onChange(listener);
   }
@@ -277,7 +273,6 @@ export class Replica {
     this.transport.setPeers(this.options.locate(peersOf(this.memberId, this.#peersOf)));
   }
 
-  /** Switches to the machine of an installed snapshot. */
   replaceMachine(machine: Machine): void {
     const old = this.#machine;
     this.#machine = machine;
@@ -313,7 +308,6 @@ export class Replica {
     this.queries.stop();
   }
 
-  /** Schedules an iteration, which handles everything that arrives before it as one batch. */
   schedule(): void {
     if (this.#iterationScheduled || this.#stopped) return;
     this.#iterationScheduled = true;

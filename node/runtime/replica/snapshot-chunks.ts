@@ -2,17 +2,22 @@ import { SnapshotEncoder } from "../../codec/snapshot.ts";
 import type { Member } from "../../machine/commands.ts";
 import type { FrozenState, Machine } from "../../machine/machine.ts";
 import type { Term } from "../../raft/types.ts";
+import type { Checkpointer } from "./checkpointer.ts";
 import { membersConfiguration } from "./members-configuration.ts";
 import { GROUP_ID } from "../constants.ts";
-import type { Replica } from "./replica.ts";
+import type { ReplicaHost } from "./replica-host.ts";
 
 /** Bytes of pages in one slice, about 1 ms. */
 const SLICE_BYTES = 256 << 10;
 /** At the highest load a backup pauses this long after each slice, which allows about 12 MB a second. */
 const PAUSE_MS = 20;
 
+interface BackupHost extends Pick<ReplicaHost, "environment" | "machine"> {
+  readonly checkpointer: Pick<Checkpointer, "load">;
+}
+
 /** Streams a backup of a running member. It slows down as the write load grows. */
-export async function* backupChunks(replica: Replica, term: Term): AsyncGenerator<Uint8Array> {
+export async function* backupChunks(replica: BackupHost, term: Term): AsyncGenerator<Uint8Array> {
   const { machine, environment, checkpointer } = replica;
   for (const chunks of snapshotChunks(machine, term)) {
     yield* chunks;

@@ -5,7 +5,7 @@ import type { MemberId, Ready, SnapshotMeta } from "../../raft/types.ts";
 import type { CheckpointMeta, CheckpointWriter } from "../../storage/checkpoint-store.ts";
 import type { LogStore } from "../../storage/log-store.ts";
 import type { CheckpointSlot, CheckpointSlots } from "./checkpoint-slots.ts";
-import type { Replica } from "./replica.ts";
+import type { ReplicaHost } from "./replica-host.ts";
 
 type Chunk = Ready["install"][number];
 
@@ -26,13 +26,18 @@ interface Built {
 /** About a millisecond of work on the loaded versions. */
 const SLICE_UNITS = 50_000;
 
+type ReceiverHost = Pick<
+  ReplicaHost,
+  "options" | "environment" | "logger" | "events" | "core" | "machine" | "stopped" | "step" | "replaceMachine" | "fatal"
+>;
+
 /**
  * Receives a snapshot from the leader, chunk by chunk, into a new checkpoint directory and a new machine at the same
  * time. The log record that names the directory is the commit point: readers see the old state before it and the new
  * state after it, never anything in between.
  */
 export class SnapshotReceiver {
-  readonly #replica: Replica;
+  readonly #replica: ReceiverHost;
   readonly #slots: CheckpointSlots;
   readonly #log: LogStore;
   #receiving: Receiving | undefined;
@@ -41,7 +46,7 @@ export class SnapshotReceiver {
   #busy = false;
   #switching = false;
 
-  constructor(replica: Replica, slots: CheckpointSlots, log: LogStore) {
+  constructor(replica: ReceiverHost, slots: CheckpointSlots, log: LogStore) {
     this.#replica = replica;
     this.#slots = slots;
     this.#log = log;

@@ -3,7 +3,7 @@ import type { FrozenState } from "../../machine/machine.ts";
 import type { MemberId, Ready, SnapshotMeta } from "../../raft/types.ts";
 import { membersConfiguration } from "./members-configuration.ts";
 import { GROUP_ID } from "../constants.ts";
-import type { Replica } from "./replica.ts";
+import type { ReplicaHost } from "./replica-host.ts";
 
 type Request = Ready["snapshotRequests"][number];
 
@@ -16,12 +16,26 @@ interface Sending {
   ended: boolean;
 }
 
+type SenderHost = Pick<
+  ReplicaHost,
+  | "options"
+  | "environment"
+  | "logger"
+  | "events"
+  | "core"
+  | "machine"
+  | "status"
+  | "stopped"
+  | "betweenEntries"
+  | "step"
+>;
+
 /** Splits a frozen state into the chunks that the core requests, one snapshot per peer at a time. */
 export class SnapshotSender {
-  readonly #replica: Replica;
+  readonly #replica: SenderHost;
   readonly #sending = new Map<MemberId, Sending>();
 
-  constructor(replica: Replica) {
+  constructor(replica: SenderHost) {
     this.#replica = replica;
   }
 

@@ -2,7 +2,7 @@ import type { Outcome } from "../../machine/commands.ts";
 import { failed, succeeded } from "../settled.ts";
 import { historyExcess } from "../tenant-history.ts";
 import type { Proposal } from "./proposals.ts";
-import type { Replica } from "./replica.ts";
+import type { ReplicaHost } from "./replica-host.ts";
 
 /** The bytes that an entry of the log will add to a tenant when it is applied. */
 interface Charge {
@@ -11,12 +11,17 @@ interface Charge {
   readonly bytes: number;
 }
 
+export type AdmissionHost = Pick<
+  ReplicaHost,
+  "options" | "environment" | "proposals" | "core" | "machine" | "inOffice" | "propose" | "schedule"
+>;
+
 /** Keeps the puts of tenants that have too much history out of the leader's log (adr/0049). */
 export class TenantAdmission {
-  readonly #replica: Replica;
+  readonly #replica: AdmissionHost;
   #charges: Charge[] = [];
 
-  constructor(replica: Replica) {
+  constructor(replica: AdmissionHost) {
     this.#replica = replica;
   }
 
