@@ -4,7 +4,7 @@ import { ConcordError } from "../common/errors.ts";
 import type { Peers } from "./contract/peer-question.ts";
 import type { AutoCompaction } from "./config/configuration.ts";
 import type { JoinSettings } from "./config/joining.ts";
-import { Leaving } from "./leaving.ts";
+import { GracefulShutdown } from "./graceful-shutdown.ts";
 import { decompressValue } from "./codec/value.ts";
 import { CHANNELS } from "./observability/channels.ts";
 import type { NodeHandle } from "./observability/events.ts";
@@ -84,7 +84,7 @@ export interface Assembled {
   /** Returns traffic statistics for each of the other members. */
   readonly peerStatistics: () => readonly PeerStatistics[];
   readonly peers: Peers;
-  readonly leaving: Leaving;
+  readonly shutdown: GracefulShutdown;
   /** The peer listeners, with the assigned port in place of port 0. */
   readonly listenPeerUrls: readonly string[];
   /** Only a standalone store follows fake timers. */
@@ -145,11 +145,11 @@ export async function openMember(options: AssemblyOptions): Promise<Assembled> {
     logEntriesKept: options.logEntriesKept,
     replica: storage.replica ?? {},
     onFatal: (error) => {
-      if (!(leaving.isRemovalRequested && member.state === "removed")) options.onFatal(error);
+      if (!(shutdown.isRemovalRequested && member.state === "removed")) options.onFatal(error);
     },
   });
   const node = new ConcordNode(member, new ValueCompression(options));
-  const leaving: Leaving = new Leaving(member, node);
+  const shutdown: GracefulShutdown = new GracefulShutdown(member, node);
   const close = async (): Promise<void> => {
     // The next run continues at the time in the log, which must include a test's last advance.
     if (member.replica?.inOffice === true) await clock?.catchUp();
@@ -176,7 +176,7 @@ export async function openMember(options: AssemblyOptions): Promise<Assembled> {
     member,
     clock,
     node,
-    leaving,
+    shutdown,
     listenPeerUrls: boundUrls(),
     purge: (done) => {
       if (member.replica === undefined) done(new ConcordError("CONCORD_STOPPED"));

@@ -19,11 +19,11 @@ import {
 import { takeOverLeases } from "./api/embed/run-leases.ts";
 import { bootstrapList } from "./bootstrap-list.ts";
 import { type Converters, ignored, lenientOptions } from "./client/store/lenient.ts";
-import { BRIEF_DEPART_MS, DEPART_MS } from "./leaving.ts";
+import { BRIEF_DEPART_MS, DEPART_MS } from "./graceful-shutdown.ts";
 import { ByteArena } from "./machine/tables/byte-arena.ts";
-import { Opening } from "./opening.ts";
+import { ReadinessWait } from "./readiness-wait.ts";
 import { Services } from "./service/services.ts";
-import { Serving } from "./serving.ts";
+import { LazyListeners } from "./lazy-listeners.ts";
 
 export { type BackupOptions, Store } from "./api/embed/store.ts";
 export type { SavedBackup } from "./contract/saved-backup.ts";
@@ -75,18 +75,18 @@ export interface CloseOptions {
 /** The parts of a member that is open. */
 interface Running {
   readonly assembled: Assembled;
-  readonly listeners: Serving;
-  readonly opening: Opening;
+  readonly listeners: LazyListeners;
+  readonly readiness: ReadinessWait;
 }
 
 /** Releases everything. Returns the reason why a member that was to leave for good could not. */
 async function shutDown(running: Running, leave: boolean, departMs: number): Promise<ConcordError | undefined> {
-  const { assembled, listeners, opening } = running;
-  opening.stop();
-  await assembled.leaving.finishRequests();
+  const { assembled, listeners, readiness } = running;
+  readiness.stop();
+  await assembled.shutdown.finishRequests();
   await listeners.close();
-  const failure = await assembled.leaving.depart(leave, departMs);
-  await opening.recordCommit();
+  const failure = await assembled.shutdown.depart(leave, departMs);
+  await readiness.recordCommit();
   await assembled.close();
   return failure;
 }
@@ -111,14 +111,14 @@ export class Concord extends Store {
     { failed, failure }: Failure,
     nextLeaseId: (() => bigint) | undefined,
   ) {
-    const { assembled, listeners, opening } = running;
+    const { assembled, listeners, readiness } = running;
     const maxRequestBytes = limits.valueBytesMax;
     super(assembled.node, {
       services: new Services(assembled.node, { name, clusterUid: "", idempotency, maxRequestBytes }),
       limits: () => ({ quotaBytes: quota.bytes, idempotencyBytesMax: idempotency.budgetBytes }),
       peers: assembled.peerStatistics,
       isStandalone: join === undefined && advertisePeerUrls.length === 0,
-      servesStale: openWithoutQuorum ? () => opening.isStale : undefined,
+      servesStale: openWithoutQuorum ? () => readiness.isStale : undefined,
       failure,
       clock: assembled.clock,
       nextLeaseId,
@@ -137,7 +137,7 @@ export class Concord extends Store {
    * a quorum and has not caught up yet.
    */
   get isStale(): boolean {
-    return this.#running.opening.isStale;
+    return this.#running.readiness.isStale;
   }
 
   /**
@@ -200,11 +200,11 @@ export class Concord extends Store {
       onFatal: ending.fail,
     });
     quota.follow(assembled.member);
-    const listeners = new Serving({ assembled, given, checked, startedAtMs: Date.now() });
-    const running = { assembled, listeners, opening: new Opening(assembled, () => quota.settle()) };
+    const listeners = new LazyListeners({ assembled, given, checked, startedAtMs: Date.now() });
+    const running = { assembled, listeners, readiness: new ReadinessWait(assembled, () => quota.settle()) };
     try {
       await Promise.race([
-        running.opening.wait(checked.readyTimeoutMs, checked.openWithoutQuorum, given.signal),
+        running.readiness.wait(checked.readyTimeoutMs, checked.openWithoutQuorum, given.signal),
         ending.failed.then(() => ending.failure.throwIfAborted()),
       ]);
       const isPrivate = given.cluster === undefined && listenClientUrls.length === 0;

@@ -14,7 +14,7 @@ import type { Configuration } from "./config/configuration.ts";
 import { readSecrets } from "./config/joining.ts";
 import type { ConfigurationSource } from "./config/source.ts";
 import type { TlsSettings } from "./config/tls-settings.ts";
-import { BRIEF_DEPART_MS, DEPART_MS } from "./leaving.ts";
+import { BRIEF_DEPART_MS, DEPART_MS } from "./graceful-shutdown.ts";
 import type { MachineLimits } from "./machine/machine.ts";
 import type { NodeHandle } from "./observability/events.ts";
 import { LastErrorLogger } from "./observability/last-error.ts";
@@ -162,7 +162,7 @@ export class NodeServer {
     const { delayMs, graceMs } = this.#source.configuration.shutdown;
     const deadline = performance.now() + delayMs + graceMs;
     this.#server?.leave();
-    await Promise.all([this.#assembled?.leaving.announce(), setTimeout(delayMs, undefined, { ref: false })]);
+    await Promise.all([this.#assembled?.shutdown.announce(), setTimeout(delayMs, undefined, { ref: false })]);
     if (this.#stopping === undefined) await this.#server?.drain(graceMs);
     const leftMs = Math.min(DEPART_MS, deadline - performance.now());
     if (this.#stopping === undefined && leftMs > BRIEF_DEPART_MS) await this.#depart(leftMs);
@@ -176,7 +176,7 @@ export class NodeServer {
 
   async #stop(): Promise<void> {
     this.#rootToken.close();
-    await this.#assembled?.leaving.finishRequests();
+    await this.#assembled?.shutdown.finishRequests();
     await this.#server?.close();
     if (!this.#hasDeparted) await this.#depart(BRIEF_DEPART_MS);
     await this.#assembled?.close();
@@ -190,7 +190,7 @@ export class NodeServer {
   async #depart(timeoutMs: number): Promise<void> {
     // A member that cannot start has not been shut down, and must be able to return.
     const forGood = this.#source.configuration.leaveOnShutdown && this.#authOpened !== undefined;
-    const failure = await this.#assembled?.leaving.depart(forGood, timeoutMs);
+    const failure = await this.#assembled?.shutdown.depart(forGood, timeoutMs);
     if (failure !== undefined && !this.#hasDeparted)
       this.#logger.warn("This member could not leave its cluster", {
         event: "member.leave_failed",

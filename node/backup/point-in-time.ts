@@ -6,7 +6,7 @@ import { chooseChain } from "./choose-chain.ts";
 import { segmentEntries } from "./log-segment.ts";
 import { type Folder, locationError, type Source } from "../../common/objects/location.ts";
 import { Replay } from "./replay.ts";
-import { Seams } from "./seams.ts";
+import { ReplayCheck } from "./replay-check.ts";
 import { unreadable } from "./snapshot-file.ts";
 
 /** A past state, which reads like a backup taken at that time. */
@@ -43,21 +43,21 @@ function missingFilesWarning({ name }: Folder, newest: Archive | undefined, chai
 async function* stateAt(folder: Folder, { snapshot, end }: Chain, target: Target): AsyncGenerator<Uint8Array> {
   const replay = await Replay.from(folder.location(snapshot.name), target, snapshot);
   const log = new LogReader(folder, snapshot.clusterId);
-  const seams = new Seams(folder, snapshot, replay);
+  const replayCheck = new ReplayCheck(folder, snapshot, replay);
   let { isAtTarget } = replay;
   while (!isAtTarget && replay.index < end.index) {
     const segment = await log.segmentAfter(replay.index);
-    seams.enter(segment);
+    replayCheck.enter(segment);
     try {
       for await (const entries of segmentEntries(folder, segment)) {
-        seams.check(entries);
+        replayCheck.check(entries);
         isAtTarget = replay.apply(entries, end.index);
-        seams.applied(entries);
+        replayCheck.applied(entries);
         if (isAtTarget) break;
       }
     } catch (error) {
       // A shipper that is still running replaces the last segments with longer ones.
-      if (seams.isBroken || (await log.has(segment))) throw unreadable(`${folder.name}${segment.name}`, error);
+      if (replayCheck.isBroken || (await log.has(segment))) throw unreadable(`${folder.name}${segment.name}`, error);
     }
   }
   if (target.revision !== undefined && replay.machine.revision !== target.revision)
@@ -68,7 +68,7 @@ async function* stateAt(folder: Folder, { snapshot, end }: Chain, target: Target
     yield* withheld;
     withheld = chunks;
   }
-  await seams.checkRest();
+  await replayCheck.checkRest();
   yield* withheld;
 }
 

@@ -1,13 +1,13 @@
 import type { Card } from "../../codec/card.ts";
 import type { Environment } from "../environment.ts";
 import { HEARD_MS } from "./contacts.ts";
-import { hasLeader, type Sighting } from "./rules/rivals.ts";
+import { hasLeader, type KnownCluster } from "./rules/rivals.ts";
 
 /** A cluster that has had no leader for this long has stopped serving. */
 const INTERRUPTION_MS = 60_000;
 
 /** Tracks since when each cluster that a replica hears of has been without a leader. */
-export class Sightings {
+export class ClusterTracker {
   readonly #environment: Pick<Environment, "now">;
   readonly #times = new Map<string, { readonly ledAt: number; readonly heardAt: number }>();
 
@@ -25,7 +25,7 @@ export class Sightings {
   }
 
   /** Groups the cards by cluster, and leaves out the clusters that are stopping. */
-  of(heard: readonly Card[]): Sighting[] {
+  of(heard: readonly Card[]): KnownCluster[] {
     return [...this.#times].flatMap(([id, { ledAt, heardAt }]) => {
       const cards = heard.filter((card) => card.clusterId === id && canHaveData(card));
       const isGone = cards.length === 0 || cards.some(({ supersededBy }) => supersededBy !== undefined);

@@ -3,7 +3,7 @@ import type { Found } from "../../transport/discovery.ts";
 import type { MemberHost } from "../member/member-host.ts";
 import type { Contacts } from "./contacts.ts";
 import type { JoinOptions } from "./options.ts";
-import type { Sighting } from "./rules/rivals.ts";
+import type { KnownCluster } from "./rules/rivals.ts";
 
 /** The state and the operations that `Joining` shares with its parts. */
 export interface JoinContext {
@@ -13,7 +13,7 @@ export interface JoinContext {
   /** The result of the last search, which is undefined until the first has ended. */
   found(): Found | undefined;
   /** The clusters that can have data, among those that were heard of lately. */
-  clusters(): readonly Sighting[];
+  clusters(): readonly KnownCluster[];
   /** Whether an address that this replica is to call has no outcome yet. */
   hasUntried(own: Card): boolean;
   /** Meets these addresses, or all of them, in the next round. */

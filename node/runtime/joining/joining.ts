@@ -8,7 +8,7 @@ import type { MemberHost } from "../member/member-host.ts";
 import { idsOf } from "../member/notes.ts";
 import type { Replica } from "../replica/replica.ts";
 import { Autopilot } from "./autopilot.ts";
-import { Seniority, Sightings } from "./clusters.ts";
+import { Seniority, ClusterTracker } from "./clusters.ts";
 import { Contacts } from "./contacts.ts";
 import type { JoinContext } from "./context.ts";
 import { type DepartOptions, Departure } from "./departure.ts";
@@ -26,7 +26,7 @@ import {
   twinProblem,
   VOTE_AWAITED,
 } from "./problems.ts";
-import { Relief } from "./relief.ts";
+import { WriteHold } from "./write-hold.ts";
 import { JoiningReport } from "./report.ts";
 import { contenders, mustYield } from "./rules/rivals.ts";
 import { meetingPeriods } from "./schedule.ts";
@@ -54,11 +54,11 @@ export class Joining {
   readonly #options: JoinOptions;
   readonly #context: JoinContext;
   readonly #contacts: Contacts;
-  readonly #sightings: Sightings;
+  readonly #clusters: ClusterTracker;
   readonly #seniority: Seniority;
   readonly #newcomer: Newcomer;
   readonly #voteWait: VoteWait;
-  readonly #relief: Relief;
+  readonly #writeHold: WriteHold;
   readonly #departure: Departure;
   readonly #autopilot: Autopilot;
   readonly #report: JoiningReport;
@@ -84,21 +84,21 @@ export class Joining {
     const events = { ownCard: () => this.#card(), onMeeting: this.#onMeeting.bind(this) };
     const contacts = new Contacts({ meet: (...call) => member.transport.meet(...call) }, environment, events);
     this.#contacts = contacts;
-    this.#sightings = new Sightings(environment);
+    this.#clusters = new ClusterTracker(environment);
     this.#seniority = new Seniority(environment);
     this.#context = {
       member,
       options,
       contacts,
       found: () => this.#found,
-      clusters: () => this.#sightings.of(contacts.heard),
+      clusters: () => this.#clusters.of(contacts.heard),
       hasUntried: (own) => [...this.#periods(own).keys()].some((url) => contacts.meetingAt(url) === undefined),
       hurry: (urls) => this.#hurry(urls),
       now: () => environment.now(),
     };
     this.#newcomer = new Newcomer(this.#context, this.#seniority);
     this.#voteWait = new VoteWait(this.#context);
-    this.#relief = new Relief(this.#context);
+    this.#writeHold = new WriteHold(this.#context);
     this.#departure = new Departure(this.#context);
     this.#autopilot = new Autopilot(this.#context);
     this.#report = new JoiningReport(logger);
@@ -179,7 +179,7 @@ export class Joining {
     const { replica } = this.#member;
     this.#take(card);
     if (!this.#contacts.isReached(card)) this.#hurry(card.urls);
-    this.#relief.called(card);
+    this.#writeHold.called(card);
     const own = this.#card();
     if (card.clusterId !== "" && card.clusterId !== own.clusterId) return own;
     return {
@@ -240,7 +240,7 @@ export class Joining {
     if (this.#departure.hasBegun) return;
     this.#member.takeNewId();
     this.#ledAt = -Infinity;
-    this.#relief.advance();
+    this.#writeHold.advance();
     this.#hurry();
   }
 
@@ -250,7 +250,7 @@ export class Joining {
     const mayBeCopy = card.stage !== undefined || card.id === memberId;
     const before = this.#contacts.cardOf(card.id);
     this.#contacts.record(card, mayBeCopy);
-    this.#sightings.record(card);
+    this.#clusters.record(card);
     if (clusterId === "") {
       this.#newcomer.heard(card);
       this.#decideArrival();
@@ -308,7 +308,7 @@ export class Joining {
       this.#report.members(replica.machine);
     }
     this.#voteWait.advance();
-    this.#relief.advance();
+    this.#writeHold.advance();
     // Record the cluster ID in a note, which survives even if the log is too damaged to provide it.
     if (state === "running") this.#member.see(clusterId);
   }
@@ -423,7 +423,7 @@ export class Joining {
       relieves: this.#autopilot.relieved,
       isQuiet: proposals.isHeld && proposals.unresolved === proposals.waiting,
     };
-    const others = this.#sightings.of(heard).filter(({ id }) => id !== clusterId);
+    const others = this.#clusters.of(heard).filter(({ id }) => id !== clusterId);
     const clusters = contenders([...others, { id: clusterId, cards: [own], leaderlessMs: 0 }]);
     return { ...own, rival: clusters.find(({ id }) => id !== clusterId)?.id };
   }

@@ -1,6 +1,6 @@
 import type { Card } from "../../../node/codec/card.ts";
 import { NONE } from "../../../node/raft/types.ts";
-import { hasLeader, MAJORITY_LOST_MS, type Sighting } from "../../../node/runtime/joining/rules/rivals.ts";
+import { hasLeader, MAJORITY_LOST_MS, type KnownCluster } from "../../../node/runtime/joining/rules/rivals.ts";
 
 /** Returns the card of an empty replica, with other values for `fields`. */
 export function card(id: string, fields: Partial<Card> = {}): Card {
@@ -26,7 +26,7 @@ export function card(id: string, fields: Partial<Card> = {}): Card {
 }
 
 /** Groups cards by cluster. A cluster without a leader has lost its majority. */
-export function sightings(heard: readonly Card[]): Sighting[] {
+export function knownClusters(heard: readonly Card[]): KnownCluster[] {
   const members = heard.filter(({ clusterId, isFounding }) => clusterId !== "" && !isFounding);
   return [...Map.groupBy(members, ({ clusterId }) => clusterId)].map(([id, cards]) => ({
     id,

@@ -14,7 +14,7 @@ export const REPLICAS_MAX = 9;
 /** With faults, a deploy continues after this long even if its new replica is not ready. */
 const PATIENCE_MS = 2_000;
 const POLL_MS = 20;
-/** These are the limits of `node/leaving.ts`, whose steps `close` follows. */
+/** These are the limits of `node/graceful-shutdown.ts`, whose steps `close` follows. */
 const REQUESTS_MS = 2_500;
 const DEPART_MS = 10_000;
 

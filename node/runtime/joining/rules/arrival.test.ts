@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { card, sightings } from "../../../../test/integration/joining/cards.ts";
+import { card, knownClusters } from "../../../../test/integration/joining/cards.ts";
 import { type Card, SEVERAL_CLUSTERS } from "../../../codec/card.ts";
 import { agreeOnSize, type Arrival, decideArrival, type Obstacle, type Surroundings } from "./arrival.ts";
 
 function among(own: Card, heard: readonly Card[], rest: Partial<Surroundings> = {}): Surroundings {
   const calm = { isSearching: false, mayFindAnother: false, unresponsive: 0, declined: 0, untrusted: 0 };
-  return { own, heard, reached: heard, clusters: sightings(heard), ...calm, ...rest };
+  return { own, heard, reached: heard, clusters: knownClusters(heard), ...calm, ...rest };
 }
 
 const PROMISE = { founder: "a", wants: "new" };

@@ -1,6 +1,6 @@
 import { type Card, SEVERAL_CLUSTERS } from "../../../codec/card.ts";
 import { quorumOf } from "../../../raft/quorum.ts";
-import { contenders, type Sighting } from "./rivals.ts";
+import { contenders, type KnownCluster } from "./rivals.ts";
 
 /** Everything that a replica without a cluster knows. */
 export interface Surroundings {
@@ -9,7 +9,7 @@ export interface Surroundings {
   readonly heard: readonly Card[];
   /** Those of them that also responded at their own address. */
   readonly reached: readonly Card[];
-  readonly clusters: readonly Sighting[];
+  readonly clusters: readonly KnownCluster[];
   /** Whether an address is still untried, or a source of addresses has failed. */
   readonly isSearching: boolean;
   /** Whether it has only just heard of a cluster, and other addresses have yet to respond. */
@@ -78,14 +78,14 @@ export function decideArrival(surroundings: Surroundings): Arrival {
 }
 
 /** Returns the cluster to join. A replica that has seen one joins only that one. Otherwise, precedence decides. */
-function chooseCluster({ seen }: Card, heard: readonly Card[], [choice]: readonly Sighting[]): string | undefined {
+function chooseCluster({ seen }: Card, heard: readonly Card[], [choice]: readonly KnownCluster[]): string | undefined {
   if (seen === SEVERAL_CLUSTERS) return choice?.id;
   const members = heard.filter(({ clusterId }) => clusterId !== "" && (seen === "" || clusterId === seen));
   return members.sort(byPrecedence)[0]?.clusterId;
 }
 
 /** Whether the cluster's leader reports a rival. The other members' cards are not refreshed, so they are ignored. */
-function hasRival({ cards }: Sighting): boolean {
+function hasRival({ cards }: KnownCluster): boolean {
   return cards.some(
     ({ rival, urls, leaderUrls }) => rival !== undefined && leaderUrls.some((url) => urls.includes(url)),
   );

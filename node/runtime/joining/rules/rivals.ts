@@ -11,7 +11,7 @@ const YOUNG_MS = 86_400_000;
 const FIRST_REVISION = 1;
 
 /** What a replica has heard lately of a cluster that can have data. */
-export interface Sighting {
+export interface KnownCluster {
   readonly id: string;
   readonly cards: readonly Card[];
   /** For how long its members have reported no leader. */
@@ -32,7 +32,7 @@ export function mustYield(own: Card, other: Card): boolean {
  * Returns the clusters that could be the right one for a new replica. One that has lost its majority counts only if
  * another was founded beside it, or if all have lost theirs.
  */
-export function contenders(clusters: readonly Sighting[]): readonly Sighting[] {
+export function contenders(clusters: readonly KnownCluster[]): readonly KnownCluster[] {
   const cards = clusters.flatMap((cluster) => cluster.cards);
   const isOlder = (old: Card): boolean =>
     cards.some((card) => card.clusterId !== old.clusterId && wasFoundedBeside(card, old));

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { card, sightings } from "../../../../test/integration/joining/cards.ts";
+import { card, knownClusters } from "../../../../test/integration/joining/cards.ts";
 import type { Card } from "../../../codec/card.ts";
 import { decideStart, type Outlook } from "./start.ts";
 
@@ -12,7 +12,7 @@ const twin = (fields: Partial<Card>): Card => ({ ...SEED, run: "other", ...field
 
 function decide(own: Card, heard: readonly Card[], rest: Partial<Outlook> = {}): string {
   const calm = { sources: [], indexMax: 10, isSearching: false, isListed: true, unresponsive: 0, waitedMs: 0 };
-  const start = decideStart({ own, heard, clusters: sightings(heard), ...calm, ...rest });
+  const start = decideStart({ own, heard, clusters: knownClusters(heard), ...calm, ...rest });
   return start.type === "wait" ? start.obstacle : start.type;
 }
 

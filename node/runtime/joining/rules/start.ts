@@ -1,5 +1,5 @@
 import { type Card, STAGES } from "../../../codec/card.ts";
-import { hasLeader, MAJORITY_LOST_MS, type Sighting } from "./rivals.ts";
+import { hasLeader, MAJORITY_LOST_MS, type KnownCluster } from "./rivals.ts";
 
 /** The longest that a member waits for silent addresses before it resumes. */
 const RESUME_MS = 1_000;
@@ -11,7 +11,7 @@ export interface Outlook {
   readonly own: Card;
   /** The cards of the replicas that it has heard from lately, including those that have its own ID. */
   readonly heard: readonly Card[];
-  readonly clusters: readonly Sighting[];
+  readonly clusters: readonly KnownCluster[];
   /** The clusters that its data was restored from, among those that it has heard of. */
   readonly sources: readonly string[];
   /** The end of its log if it is the only voter, and otherwise Infinity. Such a voter has every committed entry. */

@@ -5,7 +5,7 @@ import type { Listeners } from "./listeners.ts";
  * Serves an embedded member's clients, and reports its status to the other members. That code is most of the package,
  * so a member without listeners loads its part only when another member first asks.
  */
-export class Serving implements Listeners {
+export class LazyListeners implements Listeners {
   urls: readonly string[] = [];
   readonly #opened: Opened;
   readonly #hasServers: boolean;

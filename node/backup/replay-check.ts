@@ -13,7 +13,7 @@ import type { Replay } from "./replay.ts";
  *
  * Methods throw ConcordError `CONCORD_FILE_FAILED`, which says what can still be restored.
  */
-export class Seams {
+export class ReplayCheck {
   readonly #folder: Folder;
   readonly #snapshot: Stored;
   readonly #replay: Replay;

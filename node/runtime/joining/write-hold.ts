@@ -6,7 +6,7 @@ import type { JoinContext } from "./context.ts";
 const HOLD_MS = 2_000;
 
 /** Holds a voter's writes back while the leader takes its vote, so that none is in flight when it is removed. */
-export class Relief {
+export class WriteHold {
   readonly #context: JoinContext;
   #request: { readonly leader: MemberId; readonly sequence: number; readonly at: number } | undefined;
 

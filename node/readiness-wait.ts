@@ -11,7 +11,7 @@ const POLL_MS = 20;
 const RECORD_MS = 200;
 
 /** Waits for an embedded member to be ready, or with `openWithoutQuorum`, for it to have loaded its own data. */
-export class Opening {
+export class ReadinessWait {
   readonly #assembled: Assembled;
   readonly #end = new AbortController();
   readonly #onCaughtUp: () => void;

@@ -11,7 +11,7 @@ const REQUESTS_MS = 2_500;
 const POLL_MS = 5;
 
 /** Takes a member out of service: call `finishRequests`, close the listeners, and call `depart`. */
-export class Leaving {
+export class GracefulShutdown {
   readonly #member: Member;
   readonly #node: ConcordNode;
   #isRemovalRequested = false;
