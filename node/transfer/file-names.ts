@@ -16,13 +16,13 @@ const PORTABLE = /^(?![. ]|(?:con|prn|aux|nul|com\d|lpt\d)(?:\.|$))[\p{L}\p{N}_@
  */
 export function pathsOf(keys: readonly Uint8Array[]): string[] {
   /** The exact name that holds each path, which is looked up without regard to case. */
-  const holders = new Map<string, string>();
+  const namesByPath = new Map<string, string>();
   const nameOf = (parent: string, part: Uint8Array, suffix: "/" | ""): string => {
     const text = part.length > NAME_BYTES_MAX ? undefined : textOf(part);
     if (text !== undefined && PORTABLE.test(text) && text === text.normalize("NFC")) {
       const path = parent + text.normalize("NFKC").toLowerCase().toUpperCase();
-      if (!holders.has(path)) holders.set(path, text + suffix);
-      if (holders.get(path) === text + suffix) return text + suffix;
+      if (!namesByPath.has(path)) namesByPath.set(path, text + suffix);
+      if (namesByPath.get(path) === text + suffix) return text + suffix;
     }
     const stem = String.fromCharCode(...part.subarray(0, STEM_MAX)).replace(/[^\w-]/g, "_");
     return `${stem}~${createHash("sha256").update(part).update(suffix).digest("hex").slice(0, 16)}${suffix}`;

@@ -15,13 +15,13 @@ export async function executeApply(context: ActionContext, action: ApplyAction):
   const { metadata } = action.object;
   let object: KubernetesObject = action.object;
   if (action.uid === undefined) {
-    const holder = await client.get(type, metadata.namespace, metadata.name, { signal });
-    if (holder !== undefined && !belongsTo(context, holder)) {
+    const existing = await client.get(type, metadata.namespace, metadata.name, { signal });
+    if (existing !== undefined && !belongsTo(context, existing)) {
       throw new TerminalError(
         `${type.kind} ${metadata.name} already exists and is not owned by this ConcordCluster. Delete it, or use another cluster name`,
       );
     }
-    if (holder?.metadata.deletionTimestamp !== undefined) {
+    if (existing?.metadata.deletionTimestamp !== undefined) {
       throw new StaleObservationError(`${type.kind} ${metadata.name} is still being deleted`);
     }
   } else {

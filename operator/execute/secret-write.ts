@@ -21,9 +21,9 @@ export async function writeSecret(
 ): Promise<void> {
   const { name } = secret.metadata;
   if (resourceVersion === undefined) {
-    const holder = await context.secrets.read(context.cluster.namespace, name, context.signal);
-    if (holder !== undefined) {
-      if (!belongsTo(context, holder)) {
+    const existing = await context.secrets.read(context.cluster.namespace, name, context.signal);
+    if (existing !== undefined) {
+      if (!belongsTo(context, existing)) {
         throw new TerminalError(
           `Secret ${name} already exists and is not owned by this ConcordCluster. Delete it, or use another cluster name`,
         );

@@ -272,9 +272,9 @@ export class Observer {
       );
       for (const name of names) {
         if (found.has(name)) continue;
-        const holder =
+        const existing =
           store.get(objectKey(namespace, name)) ?? (await this.#foreignObject(type, namespace, name, signal));
-        if (holder !== undefined) found.set(name, holder);
+        if (existing !== undefined) found.set(name, existing);
       }
       for (const object of found.values()) {
         info.push(objectInfo(type.kind, object, this.#parts.lastApplied.get(type.kind, object)));

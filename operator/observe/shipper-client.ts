@@ -30,9 +30,10 @@ export class ShipperClient {
 
   async observe(cluster: ClusterName, statefulSet: StatefulSetObject, signal: AbortSignal): Promise<ShipperInfo> {
     const name = podName(statefulSet.metadata.name);
-    const holder = await this.#client.get<PodObject>(RESOURCES.pods, cluster.namespace, name, { signal });
+    const existing = await this.#client.get<PodObject>(RESOURCES.pods, cluster.namespace, name, { signal });
     // A pod with this name may have another owner.
-    const pod = holder !== undefined && controllerOf(holder)?.uid === statefulSet.metadata.uid ? holder : undefined;
+    const pod =
+      existing !== undefined && controllerOf(existing)?.uid === statefulSet.metadata.uid ? existing : undefined;
     const report = pod && (await this.#request(pod, signal));
     if (report?.to !== undefined) this.#remember(objectUid(cluster), report);
     const last = this.#last.get(objectUid(cluster));

@@ -324,7 +324,7 @@ export const targetOf = (member: MemberView): MemberTarget => ({
 const STATES_WITH_DATA: ReadonlySet<string> = new Set(["founding", "running"]);
 
 /** Returns the responding members that have the cluster's data, with the most up-to-date log first. */
-export const holdersOf = ({ members }: View): readonly MemberView[] =>
+export const membersWithData = ({ members }: View): readonly MemberView[] =>
   members
     .filter(({ report }) => report !== undefined && STATES_WITH_DATA.has(report.state))
     .toSorted((a, b) => {
@@ -335,7 +335,7 @@ export const holdersOf = ({ members }: View): readonly MemberView[] =>
 /** Returns the names of the voters while there is no leader: from the status, or else from the most recent log. */
 export function lastKnownVoters(view: View): readonly string[] {
   const voters = view.resuming
-    ? (holdersOf(view)[0]?.report?.members.filter(({ learner }) => !learner) ?? [])
+    ? (membersWithData(view)[0]?.report?.members.filter(({ learner }) => !learner) ?? [])
     : view.members.filter(({ recorded }) => recorded?.role === "Leader" || recorded?.role === "Follower");
   return voters.map(({ name }) => name);
 }

@@ -99,8 +99,8 @@ function sharedSubject(table: AccessTable, { puts }: AccessChange, after: Lookup
   const claimed = new Map<string, string>();
   for (const { name, subjects } of puts.filter((object) => object.kind === "user"))
     for (const subject of subjects) {
-      const holder = claimed.get(subject) ?? table.holderOf(subject) ?? name;
-      if (holder !== name && after("user", holder)?.subjects.includes(subject) === true) return "subjectTaken";
+      const user = claimed.get(subject) ?? table.userOfSubject(subject) ?? name;
+      if (user !== name && after("user", user)?.subjects.includes(subject) === true) return "subjectTaken";
       claimed.set(subject, name);
     }
   return undefined;

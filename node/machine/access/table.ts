@@ -44,7 +44,7 @@ export type AccessView = Readonly<
     | "all"
     | "count"
     | "tokensOf"
-    | "holderOf"
+    | "userOfSubject"
     | "usageOf"
     | "historyOf"
     | "userOf"
@@ -75,7 +75,7 @@ export class AccessTable {
   readonly #buckets = new Map<number, { readonly stamp: number; readonly objects: Set<Stored> }>();
   readonly #rolePermissions = new Map<string, RolePermissions>();
   readonly #tokens = new Map<string, readonly StoredOf<"token">[]>();
-  readonly #holders = new Map<string, string>();
+  readonly #usersBySubject = new Map<string, string>();
   readonly #byTenant = new Map<string, Set<Stored>>();
   #mode: AuthMode = "off";
   #writes = 0;
@@ -118,8 +118,8 @@ export class AccessTable {
   }
 
   /** The name of the user that has this subject. */
-  holderOf(subject: string): string | undefined {
-    return this.#holders.get(subject);
+  userOfSubject(subject: string): string | undefined {
+    return this.#usersBySubject.get(subject);
   }
 
   /** The users and roles called `<tenant>/…`, and the tokens of these users, in no particular order. */
@@ -148,7 +148,7 @@ export class AccessTable {
     if (user === undefined || user.disabled) return undefined;
     if (actor.kind === "subject") {
       const hasSameKeys = this.get("issuer", issuerOf(actor.subject))?.epoch === actor.issuerEpoch;
-      return hasSameKeys && this.holderOf(actor.subject) === name ? user : undefined;
+      return hasSameKeys && this.userOfSubject(actor.subject) === name ? user : undefined;
     }
     return actor.kind === "login" && actor.loginId !== user.loginId ? undefined : user;
   }
@@ -218,7 +218,7 @@ export class AccessTable {
     const tenant = tenantOfObject(object);
     if (tenant !== undefined) this.#byTenant.set(tenant, (this.#byTenant.get(tenant) ?? new Set<Stored>()).add(object));
     if (object.kind === "role") this.#rolePermissions.set(object.name, permissionsOfRole(object));
-    if (object.kind === "user") for (const subject of object.subjects) this.#holders.set(subject, object.name);
+    if (object.kind === "user") for (const subject of object.subjects) this.#usersBySubject.set(subject, object.name);
     if (object.kind === "token") this.#tokens.set(object.user, [...this.tokensOf(object.user), object]);
     if (object.kind === "setting" && object.name === AUTH_SETTING)
       this.#mode = AUTH_MODES.find((mode) => mode === object.value) ?? "on";
@@ -237,7 +237,8 @@ export class AccessTable {
     if (object.kind === "setting" && object.name === AUTH_SETTING) this.#mode = "off";
     // A change that moves a subject may have put its new user first.
     if (object.kind === "user")
-      for (const subject of object.subjects) if (this.holderOf(subject) === object.name) this.#holders.delete(subject);
+      for (const subject of object.subjects)
+        if (this.userOfSubject(subject) === object.name) this.#usersBySubject.delete(subject);
     if (object.kind !== "token") return;
     const others = this.tokensOf(object.user).filter((token) => token !== object);
     if (others.length > 0) this.#tokens.set(object.user, others);

@@ -103,7 +103,7 @@ function proofOf(verified: readonly Verified[], access: AccessView, nowMs: numbe
     }
     expiresMs = claims.expiresMs;
     for (const subject of claims.subjects.map((each) => `${issuer.name}:${each}`)) {
-      const user = access.holderOf(subject);
+      const user = access.userOfSubject(subject);
       if (user === undefined || access.get("user", user)?.disabled !== false) unmatched.push(subject);
       else if (!actors.has(user)) actors.set(user, { kind: "subject", user, subject, issuerEpoch: issuer.epoch });
     }
@@ -126,7 +126,7 @@ function validNow(claims: JwtClaims, nowMs: number, thumbprint: string | undefin
 }
 
 function noUser(subjects: readonly string[], access: AccessView): string {
-  const disabledSubject = subjects.find((subject) => access.holderOf(subject) !== undefined);
+  const disabledSubject = subjects.find((subject) => access.userOfSubject(subject) !== undefined);
   if (disabledSubject !== undefined)
     return `The user with the subject ${quoted(disabledSubject)} is disabled. Run concord user enable`;
   const others = subjects.length > 1 ? " or any other subject of the JWT" : "";

@@ -36,7 +36,7 @@ export function tenantView(access: AccessView, self: User, permissions: Permissi
     tokensOf: (user) => access.tokensOf(user).filter(sees),
     usageOf: (tenant) => (mayKnow("tenant", tenant) ? access.usageOf(tenant) : reject()),
     historyOf: (tenant) => (mayKnow("tenant", tenant) ? access.historyOf(tenant) : reject()),
-    holderOf: reject,
+    userOfSubject: reject,
     objectsOf: reject,
     permissionsOfRoles: reject,
     userOf: (actor, nowMs) => access.userOf(actor, nowMs),

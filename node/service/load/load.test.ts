@@ -59,7 +59,7 @@ describe("a pool", () => {
       }
       expect(pool.used).toBeLessThanOrEqual(1500);
     }
-    for (const holder of pool.holders) pool.release(holder);
+    for (const reservation of pool.reservations) pool.release(reservation);
     await Promise.all(waits);
     expect([pool.used, pool.waitingClients]).toEqual([0, []]);
   });

@@ -22,8 +22,8 @@ export interface Reservation {
  */
 export class Pool<R extends Reservation = Reservation> {
   readonly capacity: number;
-  readonly #holders = new Set<R>();
-  readonly #holdersByClient = new Map<object, number>();
+  readonly #reservations = new Set<R>();
+  readonly #countsByClient = new Map<object, number>();
   /** Clients in round-robin order. No queue is empty. */
   readonly #queues = new Map<object, Map<R, Waiter>>();
   #used = 0;
@@ -36,8 +36,8 @@ export class Pool<R extends Reservation = Reservation> {
     return this.#used;
   }
 
-  get holders(): ReadonlySet<R> {
-    return this.#holders;
+  get reservations(): ReadonlySet<R> {
+    return this.#reservations;
   }
 
   get waitingClients(): readonly object[] {
@@ -97,7 +97,7 @@ export class Pool<R extends Reservation = Reservation> {
   }
 
   #fitsHeadroom(reservation: R, bytes: number): boolean {
-    const others = (this.#holdersByClient.get(reservation.client) ?? 0) - Number(reservation.bytes > 0);
+    const others = (this.#countsByClient.get(reservation.client) ?? 0) - Number(reservation.bytes > 0);
     if (others > 0 || bytes > this.capacity * SMALL_SHARE) return false;
     return this.#usedWith(reservation, bytes) <= this.capacity * (1 + HEADROOM_SHARE);
   }
@@ -112,11 +112,11 @@ export class Pool<R extends Reservation = Reservation> {
     this.#used = this.#usedWith(reservation, bytes);
     reservation.bytes = bytes;
     if (change === 0) return;
-    if (change > 0) this.#holders.add(reservation);
-    else this.#holders.delete(reservation);
-    const count = (this.#holdersByClient.get(client) ?? 0) + change;
-    if (count === 0) this.#holdersByClient.delete(client);
-    else this.#holdersByClient.set(client, count);
+    if (change > 0) this.#reservations.add(reservation);
+    else this.#reservations.delete(reservation);
+    const count = (this.#countsByClient.get(client) ?? 0) + change;
+    if (count === 0) this.#countsByClient.delete(client);
+    else this.#countsByClient.set(client, count);
   }
 
   #dequeue(reservation: R): Waiter | undefined {

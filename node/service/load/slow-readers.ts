@@ -72,7 +72,7 @@ export class SlowReaders {
     }
     const capacity = this.#capacityNow();
     const remaining: ResponseReservation[] = [];
-    for (const response of [...this.#pool.holders]) {
+    for (const response of [...this.#pool.reservations]) {
       if (response.state === "building") continue;
       if (response.state === "slow" && this.#used + response.bytes <= capacity) this.#setAside(response);
       else remaining.push(response);

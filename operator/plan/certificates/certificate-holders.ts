@@ -18,7 +18,7 @@ import type { LeafRequest, TrustRequest } from "../actions.ts";
 import type { View } from "../view.ts";
 
 /** The desired contents of a Secret with leaf certificates. */
-export interface Holder {
+export interface CertificateHolder {
   readonly secretName: string;
   readonly member: string | undefined;
   readonly leaves: readonly LeafRequest[];
@@ -30,7 +30,7 @@ export interface Holder {
  *
  * @param serverSecret - the user-provided Secret with the server certificate
  */
-export function memberHolder(view: View, member: string, serverSecret: string | undefined): Holder {
+export function memberHolder(view: View, member: string, serverSecret: string | undefined): CertificateHolder {
   const cluster = view.observed.cluster;
   const domain = view.observed.settings.clusterDomain;
   const own = memberHost(cluster, member);
@@ -79,17 +79,22 @@ export function memberHolder(view: View, member: string, serverSecret: string | 
   };
 }
 
-export const clientHolder = (view: View): Holder =>
+export const clientHolder = (view: View): CertificateHolder =>
   identityHolder(view, clientSecretName(view.observed.cluster), clientUserName(view.observed.cluster), []);
 
-export const adminHolder = (view: View): Holder =>
+export const adminHolder = (view: View): CertificateHolder =>
   identityHolder(view, adminSecretName(view.observed.cluster), "concord-operator", [adminUri(view.observed.cluster)]);
 
-export const backupHolder = (view: View): Holder =>
+export const backupHolder = (view: View): CertificateHolder =>
   identityHolder(view, backupSecretName(view.observed.cluster), "concord-backup", [backupUri(view.observed.cluster)]);
 
 /** A client certificate under the standard keys, with the CA bundle that clients need to verify members. */
-function identityHolder(view: View, secretName: string, commonName: string, uris: readonly string[]): Holder {
+function identityHolder(
+  view: View,
+  secretName: string,
+  commonName: string,
+  uris: readonly string[],
+): CertificateHolder {
   const { durationSeconds, serverSecret } = view.spec.tls.client;
   return {
     secretName,

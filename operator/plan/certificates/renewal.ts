@@ -3,7 +3,13 @@ import { buildMemberSecret, buildTlsSecret } from "../../resources/secrets.ts";
 import { supportsBackupRole } from "../access.ts";
 import type { CaKind, IssueCaAction, IssueLeavesAction, LeafRequest } from "../actions.ts";
 import { type CaPlan, type KeyRotation, planCa, secretOf } from "./ca.ts";
-import { adminHolder, backupHolder, clientHolder, type Holder, memberHolder } from "./certificate-holders.ts";
+import {
+  adminHolder,
+  backupHolder,
+  type CertificateHolder,
+  clientHolder,
+  memberHolder,
+} from "./certificate-holders.ts";
 import { expiryFault, hasOtherLifetime, isCapped, renewalTime } from "./lifetime.ts";
 import type { SecretInfo } from "../observed.ts";
 import type { View } from "../view.ts";
@@ -75,7 +81,7 @@ function providedServer(
 
 function planHolder(
   view: View,
-  holder: Holder,
+  holder: CertificateHolder,
   authorities: Authorities,
   { now, keep }: { readonly now: number; readonly keep: boolean },
 ): { readonly action: IssueLeavesAction | undefined; readonly dueAt: number } {
@@ -121,7 +127,7 @@ const isAvailableOrPlanned = ({ current, action }: CaPlan): boolean => current !
 function faultOf(
   view: View,
   secret: SecretInfo,
-  holder: Holder,
+  holder: CertificateHolder,
   authorities: Authorities,
   now: number,
 ): string | undefined {

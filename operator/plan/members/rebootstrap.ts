@@ -8,7 +8,7 @@ import { ambiguousPath } from "../backups/ambiguous-path.ts";
 import { targetFlags } from "../backups/restoring.ts";
 import { act, wait, type Step } from "../step.ts";
 import { done, failed, step, type TaskPlan } from "../tasks.ts";
-import { holdersOf, lastKnownVoters, majority, type MemberView, type View } from "../view.ts";
+import { lastKnownVoters, majority, membersWithData, type MemberView, type View } from "../view.ts";
 
 /**
  * Bootstraps a cluster again in place, from a backup or a surviving member. The cluster keeps its name, Services and
@@ -41,13 +41,13 @@ export function planRenewal(view: View, operation: OperationInfo): TaskPlan {
       "QuorumPresent",
       `The cluster has quorum and ${view.leader.report.name} is the leader, so there is nothing to recover`,
     );
-  const holders = holdersOf(view);
+  const candidates = membersWithData(view);
   const voters = lastKnownVoters(view);
   // If a majority is back, it will elect a leader by itself without losing data.
-  if (holders.filter(({ name }) => voters.includes(name)).length >= majority(voters.length))
+  if (candidates.filter(({ name }) => voters.includes(name)).length >= majority(voters.length))
     return step(wait("RunningOperation", "A majority of members is responding and may still elect a leader"));
   const named = spec.recoverQuorum?.survivor;
-  const survivor = named === undefined ? holders[0] : holders.find(({ name }) => name === named);
+  const survivor = named === undefined ? candidates[0] : candidates.find(({ name }) => name === named);
   if (survivor === undefined) {
     // Fail instead of waiting, because the first member to come back need not have the most data.
     const silence = named === undefined ? "No member with data is responding" : `${named} is not responding`;

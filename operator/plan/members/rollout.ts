@@ -61,7 +61,7 @@ const needsResizeRestart = ({ pod, claim }: MemberView): boolean =>
  * block the deletion of their PVC. A restart can only help these pods, so this needs no leader.
  */
 export function restartIdleStep(view: View): Step | undefined {
-  const holder = view.members.find(
+  const claimUser = view.members.find(
     ({ claim, pod, recorded, configured }) =>
       claim?.deleting === true &&
       pod?.deleting === false &&
@@ -69,7 +69,7 @@ export function restartIdleStep(view: View): Step | undefined {
       recorded?.id === undefined &&
       configured === undefined,
   );
-  if (holder !== undefined && isIdle(view, holder)) return restart(holder, "its PVC is being deleted");
+  if (claimUser !== undefined && isIdle(view, claimUser)) return restart(claimUser, "its PVC is being deleted");
   const grown = view.members.find(
     (candidate) => candidate.pod?.deleting === false && needsResizeRestart(candidate) && isIdle(view, candidate),
   );
