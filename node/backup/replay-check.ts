@@ -62,7 +62,8 @@ export class ReplayCheck {
       if (entry.term < (this.#last?.term ?? 0)) throw this.#mixed(`entry ${entry.index} has an earlier term`);
       const timeMs = stampOf(entry) === undefined ? this.#clusterTimeMs : clusterTimeOf(entry.data);
       if (timeMs < this.#clusterTimeMs) throw this.#mixed(`entry ${entry.index} has an earlier cluster time`);
-      [this.#last, this.#clusterTimeMs] = [entry, timeMs];
+      this.#last = entry;
+      this.#clusterTimeMs = timeMs;
     }
     this.#checkRevision();
   }
@@ -72,7 +73,8 @@ export class ReplayCheck {
    * an election, since another history that begins there does not affect the target.
    */
   async checkRest(): Promise<void> {
-    const [segment, last] = [this.#segment, this.#last];
+    const segment = this.#segment;
+    const last = this.#last;
     if (segment === undefined || last === undefined || last.index <= segment.after || last.index >= segment.index)
       return;
     try {

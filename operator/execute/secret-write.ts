@@ -55,7 +55,8 @@ export async function readCa(context: ActionContext, ca: CaKind): Promise<CaMate
   const name = caSecretName(context.cluster, ca);
   const secret = await context.secrets.read(context.cluster.namespace, name, context.signal);
   const data = secret === undefined ? new Map<string, string>() : secretData(secret);
-  const [certificate, privateKey] = [data.get("tls.crt"), data.get("tls.key")];
+  const certificate = data.get("tls.crt");
+  const privateKey = data.get("tls.key");
   if (certificate === undefined || privateKey === undefined) {
     throw new StaleObservationError(`Secret ${name} does not contain a CA`);
   }

@@ -328,7 +328,8 @@ export const membersWithData = ({ members }: View): readonly MemberView[] =>
   members
     .filter(({ report }) => report !== undefined && STATES_WITH_DATA.has(report.state))
     .toSorted((a, b) => {
-      const [left, right] = [a.report?.lastLog, b.report?.lastLog];
+      const left = a.report?.lastLog;
+      const right = b.report?.lastLog;
       return (right?.term ?? 0) - (left?.term ?? 0) || (right?.index ?? 0) - (left?.index ?? 0);
     });
 

@@ -137,7 +137,8 @@ export class FrozenStore implements FrozenState {
 
   estimate(): ReturnType<FrozenState["estimate"]> {
     const { keys, changes, versions } = this.#store;
-    let [included, total] = [0, 0];
+    let included = 0;
+    let total = 0;
     const cursor = new LeafCursor(this.#root, keys);
     for (let { leaf } = cursor; leaf !== undefined; leaf = cursor.leaf) {
       total += leaf.weight;

@@ -8,7 +8,7 @@ import type { MemberHost } from "../member/member-host.ts";
 import { idsOf } from "../member/notes.ts";
 import type { Replica } from "../replica/replica.ts";
 import { Autopilot } from "./autopilot.ts";
-import { Seniority, ClusterTracker } from "./clusters.ts";
+import { ClusterTracker, Seniority } from "./clusters.ts";
 import { Contacts } from "./contacts.ts";
 import type { JoinContext } from "./context.ts";
 import { type DepartOptions, Departure } from "./departure.ts";
@@ -26,12 +26,12 @@ import {
   twinProblem,
   VOTE_AWAITED,
 } from "./problems.ts";
-import { WriteHold } from "./write-hold.ts";
 import { JoiningReport } from "./report.ts";
 import { contenders, mustYield } from "./rules/rivals.ts";
 import { meetingPeriods } from "./schedule.ts";
 import { type Loaded, StartGate } from "./start-gate.ts";
 import { VoteWait } from "./vote-wait.ts";
+import { WriteHold } from "./write-hold.ts";
 
 /** The time between two rounds of observing and deciding, and the time after something has changed. */
 const ROUND_MS = 100;

@@ -203,7 +203,8 @@ export class Checkpointer {
     const term = core.termAt(machine.appliedIndex);
     if (current === undefined || term === undefined) return;
     const meta = { index: machine.appliedIndex, term, configuration: membersConfiguration(machine.members()) };
-    const [bytes, entries] = [this.#bytes, this.#entries];
+    const bytes = this.#bytes;
+    const entries = this.#entries;
     this.#running = true;
     const { frozen, isFull, costBytes } = this.#freeze(current);
     const rewritten = this.#rewritten;
@@ -268,7 +269,8 @@ export class Checkpointer {
     const span = Math.max(this.#logBytes, Math.min(this.#logBytes + SPAN_COST_SHARE * costBytes, spanMax));
     // The cost is an estimate. If it is too low, the checkpoint keeps its pace for a while instead of hurrying.
     const spanLimit = Math.max(span, Math.min(2 * span, spanMax));
-    const [bytes, entries] = [this.#bytes, this.#entries];
+    const bytes = this.#bytes;
+    const entries = this.#entries;
     // A checkpoint keeps compacted versions in memory, and they count towards the quota.
     const isUrgent = (): boolean => this.#isAwaited || this.#log.full || !machine.hasSpace || this.#isOutdated(machine);
     const isAhead = (doneBytes: number): boolean =>
@@ -355,7 +357,7 @@ export class Checkpointer {
     this.#unapplied -= dropped;
     const keepFrom = Math.min(index, this.#groups[0]?.after ?? index);
     this.#log.release(keepFrom);
-    // A member that is further behind than the size of the data is served faster by another snapshot.
+    // If a follower's missing entries are larger than the data, a snapshot is faster.
     const { core, machine } = this.#replica;
     core.compact(keepFrom, Math.max(HELD_SHARE * LOG_BYTES, machine.stats().bytes));
   }
@@ -375,7 +377,8 @@ export class Checkpointer {
     const { logHolds, options } = this.#replica;
     const { neededAfter } = logHolds;
     const { full } = this.#log;
-    let [entries, bytes] = [0, 0];
+    let entries = 0;
+    let bytes = 0;
     return this.#groups.findLastIndex((group) => {
       entries += group.entries;
       bytes += group.bytes;

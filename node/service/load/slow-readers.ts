@@ -92,7 +92,8 @@ export class SlowReaders {
     const before = this.#progress;
     this.#progress = new Map();
     for (const { client } of responses) {
-      const [last, sentBytes] = [before.get(client), client.sentBytes()];
+      const last = before.get(client);
+      const sentBytes = client.sentBytes();
       const isStalled = last !== undefined && sentBytes - last.sentBytes < STALL_BYTES;
       this.#progress.set(
         client,

@@ -4,7 +4,7 @@ import type { JobInfo, Obstacle } from "../observed.ts";
 import { conditionOf } from "../status/status.ts";
 import { isObstacleReason, obstacleText } from "./obstacle.ts";
 
-/** Returns whether a Job cannot start and has other settings than a new one would. Its template is immutable. */
+/** Returns whether a Job cannot start and has outdated settings. Its template is immutable. */
 export const needsReplacement = (job: JobInfo, options: BackupPodOptions): boolean =>
   job.obstacle !== undefined && job.settingsHash !== settingsHash(options);
 
