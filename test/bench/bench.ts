@@ -4,10 +4,10 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import type { Api, Operation } from "./callers.ts";
-import { compare, DATA, type Row, withClusters } from "./comparison.ts";
+import { compare, DATA, type Row, SECONDS, type Starts, type Timing } from "./comparison.ts";
 import { CURVES } from "./curves.ts";
 import { compareEmbedded } from "./embedded-comparison.ts";
-import { etcdBinary, positive, positiveInteger } from "./command-line.ts";
+import { etcdBinary, optionalPositive, positiveInteger } from "./command-line.ts";
 import { MEMBERS } from "./measurement.ts";
 import { plot } from "./plot.ts";
 import { PROTECTIONS, startEtcdWithTls, startSecured } from "./secured.ts";
@@ -22,8 +22,11 @@ const { values } = parseArgs({
     etcd: { type: "string" },
     /** Compares clusters with auth, TLS, audit and all three to a plain one, instead of to etcd. */
     security: { type: "boolean", default: false },
+    /** Runs only the systems whose name matches this regular expression, such as etcd. */
+    systems: { type: "string", default: "" },
     rounds: { type: "string", default: "3" },
-    seconds: { type: "string", default: "2" },
+    /** The duration of each load. The default is 10 for puts, and 4 for reads. */
+    seconds: { type: "string" },
     /** The groups of rows and the curves to run, such as put,get. */
     kinds: { type: "string" },
     /** Runs only the rows whose label matches this regular expression, such as "put 64$". */
@@ -41,7 +44,6 @@ const rows = (name: string, kind: Operation, inFlight: readonly number[], api: A
     const connections = { grpc: Math.min(count, 16), gateway: count, rest: count, client: 1, etcd3: 1 }[api];
     return { label: `${name} ${count}`, kind, api, connections, inFlight: count };
   });
-/** The gets come first, because the checkpoint after the puts would slow them down. */
 const putsAndGets = (api: Api, inFlight: readonly number[]): Row[] =>
   (["get", "put"] as const).flatMap((kind) => rows(`${api} ${kind}`, kind, inFlight, api));
 
@@ -62,45 +64,44 @@ const USUAL_GROUPS = Object.keys(GROUPS).filter((name) => name !== "crowd");
 // The writers and the most watchers together exceed the default limit.
 process.env["CONCORD_MAX_CONNECTIONS"] = "11000";
 
-const timing = {
-  rounds: positiveInteger(values, "rounds"),
-  warmUpMs: 500,
-  measureMs: 1000 * positive(values, "seconds"),
-};
+const timing: Timing = { rounds: positiveInteger(values, "rounds"), seconds: optionalPositive(values, "seconds") };
 const known = ["embedded", ...Object.keys(GROUPS), ...Object.keys(CURVES)];
 const usual = values.security ? ["put", "get"] : ["embedded", ...USUAL_GROUPS, "latency"];
 const kinds = values.kinds?.split(",") ?? usual;
 for (const kind of kinds) assert(known.includes(kind), `--kinds has "${kind}", expected some of ${known.join(",")}`);
 const etcd = etcdBinary(values.security ? "none" : values.etcd);
 const only = new RegExp(values.only);
+const systems = new RegExp(values.systems);
 
 for (const kind of kinds) {
   const curve = CURVES[kind];
   const selected = GROUPS[kind]?.filter(({ label }) => only.test(label)) ?? [];
-  if (kind === "embedded") await compareEmbedded({ keys: 1e6, rounds: 5, seconds: 1, only });
+  if (kind === "embedded") await compareEmbedded({ keys: 1e6, ...timing, only, stores: systems });
   else if (curve !== undefined) {
     const path = join(values.plots, `${kind}.svg`);
     mkdirSync(values.plots, { recursive: true });
     writeFileSync(path, plot(await curve(clustersFor(kind), timing), 2));
     console.log(`Wrote ${path}`);
-  } else if (selected.length > 0)
-    await withClusters(clustersFor(kind), async (subjects) => {
-      for (const row of selected) await compare(subjects, row, timing);
-    });
+  } else if (selected.length > 0) await compare(clustersFor(kind), selected, timing);
 }
+const seconds = values.seconds ?? `${SECONDS.put} s of puts or ${SECONDS.read}`;
 console.log(
-  `${DATA.valueBytes}-B values, ${DATA.keys} keys, medians of ${timing.rounds} x ${values.seconds} s; ` +
+  `${DATA.valueBytes}-B values, ${DATA.keys} keys, medians of ${timing.rounds} x ${seconds} s; ` +
     `fdatasync p50 ${fdatasyncMs(tmpdir()).toFixed(3)} ms; ${availableParallelism()} CPUs`,
 );
 
-function clustersFor(kind: string): (() => Promise<Subject>)[] {
+function clustersFor(kind: string): Starts {
   const tls = kind === "tls";
   const concord = async (): Promise<Subject> => {
     if (values.profile !== undefined) process.env["NODE_OPTIONS"] = `--cpu-prof --cpu-prof-dir=${values.profile}`;
     const subject = await (tls ? startSecured(MEMBERS, "tls") : startConcord(MEMBERS));
     delete process.env["NODE_OPTIONS"];
-    return Object.assign(subject, { name: "concord" });
+    return subject;
   };
-  if (values.security) return [concord, ...PROTECTIONS.map((name) => async () => startSecured(MEMBERS, name))];
-  return etcd === undefined ? [concord] : [concord, async () => (tls ? startEtcdWithTls : startEtcd)(etcd, MEMBERS)];
+  const starts = new Map([["concord", concord]]);
+  if (values.security) for (const name of PROTECTIONS) starts.set(name, () => startSecured(MEMBERS, name));
+  if (etcd !== undefined) starts.set("etcd", () => (tls ? startEtcdWithTls : startEtcd)(etcd, MEMBERS));
+  const selected = [...starts].filter(([name]) => systems.test(name));
+  assert(selected.length > 0, `--systems is "${values.systems}", expected some of ${[...starts.keys()].join("|")}`);
+  return new Map(selected);
 }

@@ -9,6 +9,11 @@ export function positive<Name extends string>(flags: Readonly<Record<Name, strin
   return value;
 }
 
+export function optionalPositive(flags: Readonly<Record<string, unknown>>, name: string): number | undefined {
+  const value = flags[name];
+  return typeof value === "string" ? positive({ [name]: value }, name) : undefined;
+}
+
 export function positiveInteger<Name extends string>(flags: Readonly<Record<Name, string>>, name: Name): number {
   const value = positive(flags, name);
   if (!Number.isInteger(value)) throw new Error(`--${name} is "${flags[name]}", expected an integer`);

@@ -1,5 +1,15 @@
+import { oneAtATime, settle } from "./isolation.ts";
 import type { Load } from "./load.ts";
-import { fill, measure, measureWatches, type Median, median, type Measurement, VALUE_BYTES } from "./measurement.ts";
+import {
+  fill,
+  measure,
+  measureWatches,
+  type Median,
+  median,
+  type Measurement,
+  VALUE_BYTES,
+  withDeferred,
+} from "./measurement.ts";
 import type { Subject } from "./subjects.ts";
 
 /** One line of a comparison. With `watchers`, the operations are the events that reach them. */
@@ -10,54 +20,68 @@ export interface Row extends Pick<Load, "kind" | "api" | "connections" | "inFlig
 
 export interface Timing {
   readonly rounds: number;
-  readonly warmUpMs: number;
-  readonly measureMs: number;
+  /** The duration of each load. The default is `SECONDS`. */
+  readonly seconds: number | undefined;
 }
 
+/** The functions that start the clusters, by the name of the system. */
+export type Starts = ReadonlyMap<string, () => Promise<Subject>>;
+
+/** Puts run for about as long as Concord takes at full load to fill the log of one checkpoint. */
+export const SECONDS = { put: 10, read: 4 };
+/** V8 compiles the code of an API during the first 30,000 or so requests. */
+const WARM_UP_SECONDS = 3;
+/** Each load has a new generator, which has to warm up too. */
+const GENERATOR_WARM_UP_MS = 500;
 export const DATA = { keys: 20_000, valueBytes: VALUE_BYTES };
 /** etcd has neither Concord's REST API nor its client, so it is measured through its closest equivalents. */
 const ETCD_API = { grpc: "grpc", gateway: "gateway", rest: "gateway", client: "etcd3", etcd3: "etcd3" } as const;
 const LABEL_WIDTH = 20;
 
-/** Starts and fills the clusters, and stops them after `use`. */
-export async function withClusters<T>(
-  starts: readonly (() => Promise<Subject>)[],
-  use: (subjects: readonly Subject[]) => Promise<T>,
-): Promise<T> {
-  const subjects: Subject[] = [];
-  try {
-    for (const start of starts) subjects.push(await start());
-    for (const subject of subjects) await fill(subject, DATA.keys);
-    printLine("load", "", ["/s", "min", "max", "p50 ms", "p99 ms", "server µs", "other CPU"]);
-    return await use(subjects);
-  } finally {
-    await Promise.all(subjects.map(async (subject) => subject.stop()));
-  }
+/** Measures the rows on a new cluster of each system in each round. Prints the medians, and returns them by row. */
+export async function compare(starts: Starts, rows: readonly Row[], timing: Timing): Promise<Map<string, Median>[]> {
+  const measured = await oneAtATime([...starts], timing.rounds, async ([, start]) => {
+    const subject = await start();
+    try {
+      return await measureRows(subject, rows, timing);
+    } finally {
+      await subject.stop();
+    }
+  });
+  printLine("load", "", ["/s", "min", "max", "p50 ms", "p99 ms", "server µs", "deferred s", "other CPU"]);
+  return rows.map(({ label }, at) => {
+    const medians = new Map([...measured].map(([[name], rounds]) => [name, median(rounds.map((round) => round[at]!))]));
+    print(label, medians);
+    return medians;
+  });
 }
 
-/** Measures the clusters in alternation, so that noise on the machine affects all of them. Prints the result. */
-export async function compare(subjects: readonly Subject[], row: Row, timing: Timing): Promise<Map<string, Median>> {
-  const own = subjects.flatMap(({ pids }) => pids);
-  const measured = new Map<string, Measurement[]>(subjects.map(({ name }) => [name, []]));
-  // Round 0 does not count. V8 compiles the code of an API during the first 30,000 or so requests.
-  for (let round = 0; round <= timing.rounds; round += 1)
-    for (const subject of subjects) {
-      const { api = "grpc", watchers } = row;
-      const load = { ...DATA, ...timing, ...row, api: subject.name === "etcd" ? ETCD_API[api] : api };
-      const result = await (watchers === undefined
-        ? measure(subject, load, own)
-        : measureWatches(subject, { ...load, watchers }, own));
-      if (round > 0) measured.get(subject.name)?.push(result);
-    }
-  const medians = new Map([...measured].map(([name, rounds]) => [name, median(rounds)]));
-  print(row.label, medians);
-  return medians;
+async function measureRows(subject: Subject, rows: readonly Row[], { seconds }: Timing): Promise<Measurement[]> {
+  await fill(subject, DATA.keys);
+  for (const row of rows) await run(subject, row, Math.min(WARM_UP_SECONDS, seconds ?? Infinity));
+  await settle(subject.pids);
+  const measured: Measurement[] = [];
+  for (const row of rows) {
+    const isPut = row.kind === "put";
+    const result = await run(subject, row, seconds ?? (isPut ? SECONDS.put : SECONDS.read));
+    measured.push(isPut ? withDeferred(result, await settle(subject.pids)) : result);
+  }
+  return measured;
+}
+
+function run(subject: Subject, { api = "grpc", watchers, ...row }: Row, seconds: number): Promise<Measurement> {
+  const times = { warmUpMs: GENERATOR_WARM_UP_MS, measureMs: 1000 * seconds };
+  const load = { ...DATA, ...times, ...row, api: subject.name === "etcd" ? ETCD_API[api] : api };
+  return watchers === undefined ? measure(subject, load) : measureWatches(subject, { ...load, watchers });
 }
 
 function print(label: string, medians: ReadonlyMap<string, Median>): void {
-  for (const [name, { perSecond, spread, p50Ms, p99Ms, serverUs, otherCores }] of medians) {
+  for (const [name, { perSecond, spread, p50Ms, p99Ms, serverUs, deferredSeconds, otherCores }] of medians) {
     const rates = [perSecond, ...spread].map((rate) => rate.toFixed(0));
-    printLine(label, name, [...rates, ...[p50Ms, p99Ms, serverUs, otherCores].map((figure) => figure.toFixed(2))]);
+    printLine(label, name, [
+      ...rates,
+      ...[p50Ms, p99Ms, serverUs, deferredSeconds, otherCores].map((figure) => figure.toFixed(2)),
+    ]);
   }
   const [first, ...others] = medians;
   if (first === undefined) return;
@@ -75,5 +99,5 @@ function print(label: string, medians: ReadonlyMap<string, Median>): void {
 }
 
 function printLine(label: string, name: string, cells: readonly string[]): void {
-  console.log(label.padEnd(LABEL_WIDTH) + name.padEnd(8) + cells.map((cell) => cell.padStart(10)).join(""));
+  console.log(label.padEnd(LABEL_WIDTH) + name.padEnd(8) + cells.map((cell) => cell.padStart(11)).join(""));
 }

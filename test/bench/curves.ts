@@ -1,10 +1,8 @@
-import { compare, type Row, type Timing, withClusters } from "./comparison.ts";
+import { compare, type Row, type Starts, type Timing } from "./comparison.ts";
 import { compareEmbedded } from "./embedded-comparison.ts";
 import type { Median } from "./measurement.ts";
 import type { Panel, Point } from "./plot.ts";
-import type { Subject } from "./subjects.ts";
 
-type Starts = readonly (() => Promise<Subject>)[];
 /** Maps each value of the varied parameter to the results, by the name of the system. */
 type Sweep<Result> = Map<number, ReadonlyMap<string, Result>>;
 
@@ -61,11 +59,11 @@ export const CURVES: Record<string, (starts: Starts, timing: Timing) => Promise<
     ];
   },
 
-  async keys(_, { rounds, measureMs }) {
+  async keys(_, timing) {
     const loads = new Map<string, Sweep<number>>();
     for (const keys of [1e4, 1e5, 1e6, 1e7]) {
-      // The text and pooled variants are left out, because a second Concord takes another 6 GB at ten million keys.
-      const options = { keys, rounds, seconds: measureMs / 1000, only: /^get$|^put, 256/, stores: /^\S+$/ };
+      // The text and pooled variants are left out, because each would have to be filled with ten million keys too.
+      const options = { keys, ...timing, only: /^get$|^put, 256/, stores: /^\S+$/ };
       for (const [label, rates] of await compareEmbedded(options))
         loads.set(label, (loads.get(label) ?? (new Map() as Sweep<number>)).set(keys, rates));
     }
@@ -84,11 +82,8 @@ async function sweep(
   values: readonly number[],
   rowOf: (value: number) => Row,
 ): Promise<Sweep<Median>> {
-  return withClusters(starts, async (subjects) => {
-    const results: Sweep<Median> = new Map();
-    for (const value of values) results.set(value, await compare(subjects, rowOf(value), timing));
-    return results;
-  });
+  const results = await compare(starts, values.map(rowOf), timing);
+  return new Map(values.map((value, at) => [value, results[at]!]));
 }
 
 function seriesOf<Result>(results: Sweep<Result>, pointOf: (value: number, result: Result) => Point): Panel["series"] {

@@ -38,10 +38,10 @@ const { values } = parseArgs({
 const [rows, count] = [Number(values.rows), positiveInteger(values, "rounds")];
 assert(rows >= 10_000 && rows % 1000 === 0, `--rows is ${values.rows}, expected a multiple of 1000, at least 10000`);
 
-const rounds: Round[] = [];
-for (let round = 0; round < count; round += 1) rounds.push(await measure());
 const etcd = etcdBinary(values.etcd);
-if (etcd !== undefined) rounds.push(...(await measureEtcd(etcd)));
+// etcd comes first, because its client would otherwise have to collect the garbage of the store in this process.
+const rounds: Round[] = etcd === undefined ? [] : await measureEtcd(etcd);
+for (let round = 0; round < count; round += 1) rounds.push(await measure());
 
 console.log(`${`${rows} keys, ${count} rounds`.padEnd(44)}${"median (min to max)".padEnd(26)}target`);
 for (const [name, figure] of Object.entries(FIGURES)) {

@@ -6,16 +6,35 @@ import { quantile } from "../support/quantile.ts";
 import type { Child } from "../support/child.ts";
 import { ask, startScript } from "./child.ts";
 import type { Load, Measured, SubjectName } from "./embedded-subject.ts";
+import { oneAtATime, settle } from "./isolation.ts";
 
 export interface EmbeddedOptions {
   readonly keys: number;
   readonly rounds: number;
-  readonly seconds: number;
+  /** The duration of each load. The default is `SECONDS`. */
+  readonly seconds: number | undefined;
   /** Selects loads by their label. */
   readonly only?: RegExp;
   /** Selects stores by their name. */
   readonly stores?: RegExp;
 }
+
+interface Round {
+  /** The growth of the resident memory during the fill. */
+  readonly bytesForKey: number;
+  /** The figures of each load, by its label. */
+  readonly loads: ReadonlyMap<string, Figures>;
+}
+
+interface Figures {
+  readonly perSecond: number;
+  /** The CPU time of all threads for one key. */
+  readonly cpuUs: number;
+  /** The time that the store took after the load to finish its deferred work. The other figures include it. */
+  readonly deferredSeconds: number;
+}
+
+const SECONDS = { put: 10, read: 2, warmUp: 1 };
 
 /** Each store is compared with the Concord before it, whose values have the same form. */
 const SUBJECTS: readonly SubjectName[] = [
@@ -33,34 +52,24 @@ export async function compareEmbedded(options: EmbeddedOptions): Promise<Map<str
   const { keys, rounds, only = /^/, stores = /^/ } = options;
   const loads = Object.entries(loadsOf(options)).filter(([label]) => only.test(label));
   const names = installed().filter((name) => stores.test(name) && loads.some(([, load]) => takesPart(name, load)));
-  const directory = temporaryFolder();
-  const subjects = new Map<SubjectName, Child>();
-  try {
-    for (const name of names) {
-      const script = join(import.meta.dirname, "embedded-subject.ts");
-      const child = startScript(script, name, join(directory, name), String(keys));
-      subjects.set(name, child);
-      const { bytesForKey } = await child.message<{ bytesForKey: number }>();
-      console.log(`${name}: ${Math.round(bytesForKey)} resident bytes per key after the fill`);
-    }
-    printRow("keys per second", "", ["median", "min", "max", "CPU µs", "Concord ÷"]);
-    const medians = new Map<string, Map<SubjectName, number>>();
-    for (const [label, load] of loads) medians.set(label, report(label, await measure(subjects, load, rounds)));
-    return medians;
-  } finally {
-    await Promise.all([...subjects.values()].map((child) => child.stop()));
-    rmSync(directory, { recursive: true });
+  const measured = await oneAtATime(names, rounds, (name) => measureStore(name, keys, loads));
+  for (const [name, results] of measured) {
+    const bytes = medianOf(results, ({ bytesForKey }) => bytesForKey);
+    console.log(`${name}: ${Math.round(bytes)} resident bytes per key after the fill`);
   }
+  printRow("keys per second", "", ["median", "min", "max", "CPU µs", "deferred s", "Concord ÷"]);
+  return new Map(loads.map(([label]) => [label, report(label, measured)]));
 }
 
 function loadsOf({ keys, seconds }: EmbeddedOptions): Record<string, Load> {
   const hotKeys = Math.min(keys, 20_000);
+  const [read, put] = [seconds ?? SECONDS.read, seconds ?? SECONDS.put];
   return {
-    get: { kind: "get", keys, seconds },
-    [`get among ${hotKeys}`]: { kind: "get", keys: hotKeys, seconds },
-    "list by 100": { kind: "list", keys, seconds },
-    "put, 64 at a time": { kind: "put", keys, inFlight: 64, seconds },
-    "put, 256 at a time": { kind: "put", keys, inFlight: 256, seconds },
+    get: { kind: "get", keys, seconds: read },
+    [`get among ${hotKeys}`]: { kind: "get", keys: hotKeys, seconds: read },
+    "list by 100": { kind: "list", keys, seconds: read },
+    "put, 64 at a time": { kind: "put", keys, inFlight: 64, seconds: put },
+    "put, 256 at a time": { kind: "put", keys, inFlight: 256, seconds: put },
   };
 }
 
@@ -69,35 +78,55 @@ function takesPart(name: SubjectName, load: Load): boolean {
   return load.kind !== "put" || !name.includes(" ");
 }
 
-/** The stores take turns, so that a disturbance of the machine affects all of them. The first round warms them up. */
-async function measure(
-  subjects: ReadonlyMap<SubjectName, Child>,
-  load: Load,
-  rounds: number,
-): Promise<Map<SubjectName, Measured[]>> {
-  const taking = [...subjects].filter(([name]) => takesPart(name, load));
-  const measured = new Map(taking.map(([name]) => [name, [] as Measured[]]));
-  for (let round = 0; round <= rounds; round += 1)
-    for (const [name, child] of taking) {
-      const result = await ask<Measured>(child, load);
-      if (round > 0) measured.get(name)?.push(result);
-    }
-  return measured;
+async function measureStore(name: SubjectName, keys: number, loads: readonly [string, Load][]): Promise<Round> {
+  const directory = temporaryFolder();
+  const script = join(import.meta.dirname, "embedded-subject.ts");
+  const child = startScript(script, name, join(directory, name), String(keys));
+  try {
+    const { bytesForKey } = await child.message<{ bytesForKey: number }>();
+    await settle([child.pid]);
+    const figures = new Map<string, Figures>();
+    for (const [label, load] of loads) if (takesPart(name, load)) figures.set(label, await measure(child, load));
+    return { bytesForKey, loads: figures };
+  } finally {
+    await child.stop();
+    rmSync(directory, { recursive: true });
+  }
 }
 
-function report(label: string, measured: ReadonlyMap<SubjectName, Measured[]>): Map<SubjectName, number> {
+async function measure(child: Child, load: Load): Promise<Figures> {
+  const run = async (loadSeconds: number): Promise<Figures> => {
+    const { operations, seconds, cpuSeconds } = await ask<Measured>(child, { ...load, seconds: loadSeconds });
+    const deferred = load.kind === "put" ? await settle([child.pid]) : { seconds: 0, cpuSeconds: 0 };
+    return {
+      perSecond: operations / (seconds + deferred.seconds),
+      cpuUs: (1e6 * (cpuSeconds + deferred.cpuSeconds)) / operations,
+      deferredSeconds: deferred.seconds,
+    };
+  };
+  await run(Math.min(SECONDS.warmUp, load.seconds));
+  return run(load.seconds);
+}
+
+function report(label: string, measured: ReadonlyMap<SubjectName, Round[]>): Map<SubjectName, number> {
   const medians = new Map<SubjectName, number>();
-  for (const [name, results] of measured) {
+  for (const [name, rounds] of measured) {
+    const results = rounds.flatMap(({ loads }) => loads.get(label) ?? []);
+    if (results.length === 0) continue;
     const rates = results.map(({ perSecond }) => perSecond);
-    const cpuUs = results.map((each) => each.cpuUs);
     const median = quantile(rates, 0.5);
     const own = medians.get(name.replace(/^\S+/, "concord") as SubjectName);
     const figures = [median, Math.min(...rates), Math.max(...rates)].map((rate) => rate.toFixed(0));
+    const costs = [medianOf(results, (each) => each.cpuUs), medianOf(results, (each) => each.deferredSeconds)];
     const ratio = own === undefined ? "" : (own / median).toFixed(2);
-    printRow(label, name, [...figures, quantile(cpuUs, 0.5).toFixed(2), ratio]);
+    printRow(label, name, [...figures, ...costs.map((cost) => cost.toFixed(2)), ratio]);
     medians.set(name, median);
   }
   return medians;
+}
+
+function medianOf<Result>(results: readonly Result[], figure: (result: Result) => number): number {
+  return quantile(results.map(figure), 0.5);
 }
 
 function printRow(label: string, name: string, cells: readonly string[]): void {

@@ -12,9 +12,10 @@ export type Load = { readonly seconds: number } & (
   | { readonly kind: "put"; readonly keys: number; readonly inFlight: number }
 );
 export interface Measured {
-  readonly perSecond: number;
-  /** CPU time of all threads for one operation. */
-  readonly cpuUs: number;
+  readonly operations: number;
+  readonly seconds: number;
+  /** The CPU time of all threads. */
+  readonly cpuSeconds: number;
 }
 
 interface Subject {
@@ -118,7 +119,7 @@ async function measure(load: Load): Promise<Measured> {
   const [cpu, startedMs] = [process.cpuUsage(), performance.now()];
   const operations = await run(load, forSeconds(load.seconds));
   const { user, system } = process.cpuUsage(cpu);
-  return { perSecond: (1000 * operations) / (performance.now() - startedMs), cpuUs: (user + system) / operations };
+  return { operations, seconds: (performance.now() - startedMs) / 1000, cpuSeconds: (user + system) / 1e6 };
 }
 
 /** Returns the number of keys that were read or written. */

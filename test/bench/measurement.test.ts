@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { figuresOf, median } from "./measurement.ts";
+import { figuresOf, median, withDeferred } from "./measurement.ts";
 import { stallMsIn } from "./million-steps.ts";
 
 // A mistake in these calculations would put a wrong figure into the manual, and no benchmark would fail.
@@ -8,7 +8,12 @@ const RESULT = { operations: 4000, perSecond: [], failed: 0, seconds: 2, p50Ms: 
 
 test("a round reports its rate, the servers' time for an operation, and the cores of other work", () => {
   const expected = { perSecond: 2000, seconds: 2, p50Ms: 1, p99Ms: 9, serverUs: 250, otherCores: 0.25 };
-  expect(figuresOf(RESULT, 1, 0.5)).toEqual(expected);
+  expect(figuresOf(RESULT, 1, 0.5)).toEqual({ ...expected, deferredSeconds: 0 });
+});
+
+test("deferred work lowers a round's rate, and raises the servers' time for an operation", () => {
+  const round = withDeferred(figuresOf(RESULT, 1, 0), { seconds: 0.5, cpuSeconds: 1 });
+  expect(round).toMatchObject({ perSecond: 1600, deferredSeconds: 0.5, serverUs: 500, p99Ms: 9 });
 });
 
 test("a round with a failed operation, or without any, has no figures", () => {

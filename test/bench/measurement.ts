@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as delay } from "node:timers/promises";
 import { generate } from "./generator.ts";
+import type { Deferred } from "./isolation.ts";
 import type { Load, LoadResult } from "./load.ts";
 import type { Subject } from "./subjects.ts";
 import { cpuSecondsOf, machineCpuSeconds } from "./system.ts";
@@ -12,6 +13,8 @@ export const VALUE_BYTES = 256;
 export interface Measurement {
   readonly perSecond: number;
   readonly seconds: number;
+  /** The part of `seconds` in which the servers finished their deferred work, after the load. */
+  readonly deferredSeconds: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
   /** CPU time of all servers per operation. */
@@ -28,11 +31,11 @@ export async function fill(subject: Subject, keys: number): Promise<void> {
   if (operations !== keys) throw new Error(`Only ${operations} of ${keys} keys were written; ${failed} puts failed`);
 }
 
-/** @param own - the processes whose CPU time does not count as other work */
+/** @param helpers - further processes whose CPU time does not count as other work */
 export async function measure(
   subject: Subject,
   load: Omit<Load, "host">,
-  own: readonly number[],
+  helpers: readonly number[] = [],
   onBoundary: () => void = () => undefined,
 ): Promise<Measurement> {
   let servers = 0;
@@ -42,7 +45,10 @@ export async function measure(
     ({ type }, generatorPid) => {
       onBoundary();
       const sign = type === "end" ? 1 : -1;
-      const ours = [...own, generatorPid, process.pid].reduce((sum, pid) => sum + cpuSecondsOf(pid), 0);
+      const ours = [...subject.pids, ...helpers, generatorPid, process.pid].reduce(
+        (sum, pid) => sum + cpuSecondsOf(pid),
+        0,
+      );
       servers += sign * subject.pids.reduce((sum, pid) => sum + cpuSecondsOf(pid), 0);
       foreign += sign * (machineCpuSeconds() - ours);
     },
@@ -57,7 +63,15 @@ export function figuresOf(result: LoadResult, serverSeconds: number, otherSecond
   if (operations === 0) throw new Error("No operation completed");
   const serverUs = (serverSeconds * 1e6) / operations;
   const otherCores = Math.max(0, otherSeconds / seconds);
-  return { perSecond: operations / seconds, seconds, p50Ms, p99Ms, serverUs, otherCores };
+  return { perSecond: operations / seconds, seconds, deferredSeconds: 0, p50Ms, p99Ms, serverUs, otherCores };
+}
+
+/** Charges a round for the work that its servers did after the load. */
+export function withDeferred(round: Measurement, deferred: Deferred): Measurement {
+  const operations = round.perSecond * round.seconds;
+  const seconds = round.seconds + deferred.seconds;
+  const serverUs = round.serverUs + (deferred.cpuSeconds * 1e6) / operations;
+  return { ...round, perSecond: operations / seconds, seconds, deferredSeconds: deferred.seconds, serverUs };
 }
 
 /**
@@ -67,14 +81,13 @@ export function figuresOf(result: LoadResult, serverSeconds: number, otherSecond
 export async function measureWatches(
   subject: Subject,
   load: Omit<Load, "host" | "kind"> & { readonly watchers: number },
-  own: readonly number[],
 ): Promise<Measurement> {
   const host = await subject.leader();
   const watchers = await Watchers.start(host, load.watchers, subject.credentials);
   try {
     // Thousands of watchers keep their process busy, so a count can arrive seconds after it was requested.
     const counts: Promise<{ readonly events: number; readonly atMs: number }>[] = [];
-    const puts = await measure(subject, { ...load, kind: "put" }, [...own, watchers.pid], () => {
+    const puts = await measure(subject, { ...load, kind: "put" }, [watchers.pid], () => {
       counts.push(watchers.take().then(({ total }) => ({ events: total, atMs: performance.now() })));
     });
     const [before = assert.fail(), after = assert.fail()] = await Promise.all(counts);
@@ -125,6 +138,7 @@ export function median(rounds: readonly Measurement[]): Median {
     spread: [Math.min(...rates), Math.max(...rates)],
     perSecond: of((round) => round.perSecond),
     seconds: of((round) => round.seconds),
+    deferredSeconds: of((round) => round.deferredSeconds),
     p50Ms: of((round) => round.p50Ms),
     p99Ms: of((round) => round.p99Ms),
     serverUs: of((round) => round.serverUs),

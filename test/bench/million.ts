@@ -1,6 +1,8 @@
+import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
 import { type Filled, type Step, workThrough } from "./million-steps.ts";
 import { etcdBinary, positiveInteger, report } from "./command-line.ts";
+import { oneAtATime } from "./isolation.ts";
 import { MEMBERS, VALUE_BYTES } from "./measurement.ts";
 import { startConcord, startEtcd, type Subject } from "./subjects.ts";
 
@@ -25,11 +27,9 @@ const { values } = parseArgs({
 });
 
 const keys = positiveInteger(values, "keys");
-if (values.profile !== undefined) process.env["NODE_OPTIONS"] = `--cpu-prof --cpu-prof-dir=${values.profile}`;
-const concord = await measured(async () => startConcord(MEMBERS));
-delete process.env["NODE_OPTIONS"];
 const binary = etcdBinary(values.etcd);
-const etcd = binary === undefined ? undefined : await measured(async () => startEtcd(binary, MEMBERS));
+const starts = [startProfiled, ...(binary === undefined ? [] : [() => startEtcd(binary, MEMBERS)])];
+const [concord = assert.fail(), etcd] = [...(await oneAtATime(starts, 1, measured)).values()].flat();
 
 console.log(`${keys} keys with values of ${VALUE_BYTES} B, ${MEMBERS} members each`);
 for (const [what, name] of [
@@ -46,12 +46,18 @@ for (const [at, step] of concord.steps.entries()) {
   report(step.name, textOf(step, other), quick && stallOf(step) <= STALL_TARGET_MS);
 }
 
+function startProfiled(): Promise<Subject> {
+  if (values.profile !== undefined) process.env["NODE_OPTIONS"] = `--cpu-prof --cpu-prof-dir=${values.profile}`;
+  return startConcord(MEMBERS);
+}
+
 async function measured(start: () => Promise<Subject>): Promise<Filled> {
   const subject = await start();
   try {
     return await workThrough(subject, keys);
   } finally {
     await subject.stop();
+    delete process.env["NODE_OPTIONS"];
   }
 }
 

@@ -9,6 +9,7 @@ import { temporaryFolder } from "../support/folder.ts";
 import { quantile } from "../support/quantile.ts";
 import { until } from "../support/wait.ts";
 import { etcdBinary, positiveInteger } from "./command-line.ts";
+import { oneAtATime } from "./isolation.ts";
 import { etcdArguments } from "./subjects.ts";
 
 // Measures start and stop times of commands and members. It alternates with etcd, if that is installed.
@@ -54,18 +55,16 @@ const RATIOS = [
 ] as const;
 
 const rows = new Map<string, Map<string, number[]>>();
-for (let round = 0; round < positiveInteger(values, "rounds"); round += 1) {
-  for (const program of programs) {
-    const add = (what: string, figure: number): void => {
-      const row = rows.get(what) ?? new Map<string, number[]>();
-      rows.set(what, row.set(program.name, [...(row.get(program.name) ?? []), figure]));
-    };
-    if (program.name === "Concord") await measureEmptyNode(add);
-    add("version, ms", await commandMs(program.version));
-    await measureMembers(program, 1, add);
-    await measureMembers(program, 3, add);
-  }
-}
+await oneAtATime(programs, positiveInteger(values, "rounds"), async (program) => {
+  const add = (what: string, figure: number): void => {
+    const row = rows.get(what) ?? new Map<string, number[]>();
+    rows.set(what, row.set(program.name, [...(row.get(program.name) ?? []), figure]));
+  };
+  if (program.name === "Concord") await measureEmptyNode(add);
+  add("version, ms", await commandMs(program.version));
+  await measureMembers(program, 1, add);
+  await measureMembers(program, 3, add);
+});
 const names = programs.map(({ name }) => name);
 print(["median (min to max)", ...names]);
 for (const [what, row] of rows) print([what, ...names.map((name) => spread(row.get(name) ?? []))]);

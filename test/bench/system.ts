@@ -1,4 +1,4 @@
-import { closeSync, fdatasyncSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
+import { closeSync, fdatasyncSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 
 /** The unit of CPU time in /proc (`getconf CLK_TCK`), which is 100 on every Linux that Node.js supports. */
@@ -8,10 +8,27 @@ const SYNC_ROUNDS = 200;
 
 /** Returns the user and system CPU time of a process. */
 export function cpuSecondsOf(pid: number): number {
+  const fields = statusFieldsOf(pid);
+  return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
+}
+
+/** Returns the processes that this one has started, and that have not ended. */
+export function childPids(): number[] {
+  const isChild = (pid: number): boolean => {
+    try {
+      return Number(statusFieldsOf(pid)[1]) === process.pid;
+    } catch {
+      // The process has ended since it was listed.
+      return false;
+    }
+  };
+  return readdirSync("/proc").map(Number).filter(Number.isInteger).filter(isChild);
+}
+
+function statusFieldsOf(pid: number): string[] {
   const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
   // The name in parentheses may contain spaces. Field 3 follows it.
-  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
+  return stat.slice(stat.lastIndexOf(")") + 2).split(" ");
 }
 
 export const residentBytesOf = (pid: number): number => memoryOf(pid, "VmRSS");

@@ -4,6 +4,7 @@ import { type Figures, sample } from "./subjects.ts";
 import { arrived, forSeconds, inFlight, MB, openLoop, percentiles, timed } from "./timing.ts";
 import { accountName, addAccount, addressOf, CHECKED, incoming, numberIn, sent } from "./whatsapp.ts";
 import { BareClient, type Post, type Reply, serveBare } from "./wire.ts";
+import { settle } from "../isolation.ts";
 import { cpuSecondsOf, residentBytesOf } from "../system.ts";
 
 // Measures sending and receiving through a WhatsApp account without rate limits.
@@ -88,6 +89,12 @@ export async function traffic(
     await inFlight(64, more, post);
     await arrived(arrivals, count);
   };
+  /** Returns the seconds that the server takes to finish its deferred work. A hub would wait for minutes to flush. */
+  const finish = async (): Promise<number> => {
+    const flush = (): Promise<number> => client.postUntilAccepted("/v1/flush", `authorization: ${authorization}`, "");
+    const flushMs = server instanceof HubProcess ? await timed(flush) : 0;
+    return flushMs / 1000 + (await settle(pids)).seconds;
+  };
 
   // The warm-up creates every person, and lets the compiler optimize.
   const isWarmingUp = forSeconds(seconds / 2);
@@ -101,15 +108,19 @@ export async function traffic(
   const untilArrival = steady.map(({ dueMs }, at) => arrivals.get(first + at)! - dueMs);
   const untilResponse = steady.map(({ dueMs, endMs }) => endMs - dueMs);
 
+  await finish();
   const base = { count, server: total(cpuSecondsOf), load: cpuSecondsOf(process.pid) };
   const ms = await timed(() => saturate(forSeconds(seconds)));
+  const memory = total(residentBytesOf);
+  const deferredSeconds = await finish();
   const microseconds = (cpuSeconds: number): number => (1e6 * cpuSeconds) / (count - base.count);
   const figures = {
-    [RATE]: (1000 * (count - base.count)) / ms,
+    [RATE]: (count - base.count) / (ms / 1000 + deferredSeconds),
+    "the same, before the deferred work (messages/s)": (1000 * (count - base.count)) / ms,
     [PROCESSOR_TIME]: microseconds(total(cpuSecondsOf) - base.server),
     "the same for the load and the mock (µs)": microseconds(cpuSecondsOf(process.pid) - base.load),
-    "resident memory (MB)": total(residentBytesOf) / MB,
-    "its growth per message (KB)": (total(residentBytesOf) - before.memory) / (count - first) / 1000,
+    "resident memory (MB)": memory / MB,
+    "its growth per message (KB)": (memory - before.memory) / (count - first) / 1000,
     ...(steadySeconds > 0 && {
       ...percentiles(`at ${STEADY_PER_SECOND}/s, until the response`, untilResponse, 50, 99),
       ...percentiles(`at ${STEADY_PER_SECOND}/s, until it has arrived`, untilArrival, 50, 99),

@@ -4,7 +4,10 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { temporaryFolder } from "../../support/folder.ts";
 import { hasKafka } from "../../support/kafka.ts";
+import { quantile } from "../../support/quantile.ts";
 import { resultOf } from "../child.ts";
+import { positiveInteger } from "../command-line.ts";
+import { oneAtATime } from "../isolation.ts";
 import { sqlOverAll } from "./all-people.ts";
 import { BYTES_RATIO, bytesAtRest } from "./bytes.ts";
 import { campaigns } from "./campaign.ts";
@@ -16,7 +19,8 @@ import { scheduled } from "./scheduled.ts";
 import { followers, post } from "./server.ts";
 import { type Figures, SUBJECTS, type SubjectName, type Table } from "./subjects.ts";
 
-// npm run bench -- hub [--quick] [--dir=DIRECTORY] [--corpus=FILE] [--steady-seconds=SECONDS] [--people=N] [SECTION...]
+// npm run bench -- hub [--quick] [--dir=DIRECTORY] [--corpus=FILE] [--steady-seconds=SECONDS] [--people=N]
+//   [--rounds=N] [--systems=REGEXP] [SECTION...]
 // ../README.md describes the method. This runs on Linux only, because it reads /proc.
 
 const { values: options, positionals } = parseArgs({
@@ -28,6 +32,10 @@ const { values: options, positionals } = parseArgs({
     "steady-seconds": { type: "string" },
     /** The number of people in the sections `campaign` and `sql-all`. */
     people: { type: "string" },
+    /** How often each column of a comparison is measured. The table has the medians, and the range of each rate. */
+    rounds: { type: "string", default: "1" },
+    /** Measures only the columns of a comparison whose title matches this regular expression, such as BullMQ. */
+    systems: { type: "string", default: "" },
   },
 });
 process.env["TMPDIR"] = options.dir;
@@ -52,6 +60,9 @@ const SIZES = options.quick
     };
 
 const PEOPLE = Number(options.people ?? (options.quick ? 1000 : 100_000));
+
+const ROUNDS = positiveInteger(options, "rounds");
+const SYSTEMS = new RegExp(options.systems);
 
 const DURATIONS = {
   seconds: options.quick ? 1 : 10,
@@ -141,10 +152,13 @@ const SECTIONS: Record<string, Section> = {
   peer: {
     missing: missingForQueue,
     measure: async () => {
-      const hub = await inDirectory((directory) => traffic(directory, "deliver", "hub", DURATIONS));
-      const peer = await inDirectory((directory) => traffic(directory, "deliver", QUEUE, DURATIONS));
+      const table = await columns(["hub", QUEUE] as const, String, (setup) =>
+        inDirectory((directory) => traffic(directory, "deliver", setup, DURATIONS)),
+      );
+      const { hub, [QUEUE]: peer } = table;
+      if (hub === undefined || peer === undefined) return table;
       const ratios = [RATE, PROCESSOR_TIME].map((label) => [label, hub[label]! / peer[label]!] as const);
-      return { hub, [QUEUE]: peer, ratio: Object.fromEntries(ratios) };
+      return { ...table, ratio: Object.fromEntries(ratios) };
     },
     checks: (hub, peer) => [["CPU time vs. the hand-made queue", hub[PROCESSOR_TIME], 3, peer[PROCESSOR_TIME]]],
   },
@@ -227,9 +241,21 @@ async function columns<Item>(
   title: (item: Item) => string,
   measure: (item: Item) => Promise<Figures>,
 ): Promise<Table> {
-  const table: Table = {};
-  for (const item of items) table[title(item)] = await measure(item);
-  return table;
+  const selected = items.filter((item) => SYSTEMS.test(title(item)));
+  const measured = await oneAtATime(selected, ROUNDS, measure);
+  return Object.fromEntries([...measured].map(([item, rounds]) => [title(item), summary(rounds)]));
+}
+
+function summary(rounds: readonly Figures[]): Figures {
+  const figures: Figures = {};
+  for (const label of Object.keys(rounds[0] ?? {})) {
+    const values = rounds.map((round) => round[label] ?? NaN);
+    figures[label] = quantile(values, 0.5);
+    if (rounds.length === 1 || !label.endsWith("(messages/s)")) continue;
+    figures[`${label}, min`] = Math.min(...values);
+    figures[`${label}, max`] = Math.max(...values);
+  }
+  return figures;
 }
 
 function scaled(sizes: number[], measure: (subject: SubjectName, size: number) => Promise<Figures>): Promise<Table> {
@@ -289,7 +315,9 @@ for (const [name, section] of Object.entries(SECTIONS)) {
   const started = performance.now();
   const table = await section.measure();
   console.log(`\n${markdown(name, table)}\n\nMeasured in ${format((performance.now() - started) / 1000)} s.`);
-  for (const [what, value = NaN, factor, base = NaN] of options.quick ? section.checks(...Object.values(table)) : []) {
+  // The checks need all columns.
+  const checks = options.quick && options.systems === "" ? section.checks(...Object.values(table)) : [];
+  for (const [what, value = NaN, factor, base = NaN] of checks) {
     if (value <= factor * base) continue;
     console.error(`Regression: ${what}: ${format(value)} is more than ${factor} times ${format(base)}`);
     process.exitCode = 1;

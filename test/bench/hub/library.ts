@@ -68,10 +68,11 @@ function throughput(job: Job): Promise<Figures> {
     const { user, system } = process.cpuUsage(cpu);
     const kept = liveBytes() - memory;
     const flushing = process.cpuUsage();
-    await subject.flush();
+    const flushMs = await timed(() => subject.flush());
     const flush = process.cpuUsage(flushing);
     return {
-      "64 appends in flight (messages/s)": (1000 * count) / ms,
+      "64 appends in flight (messages/s)": (1000 * count) / (ms + flushMs),
+      "the same, before the flush (messages/s)": (1000 * count) / ms,
       "CPU time per message, with its flush (µs)": (user + system + flush.user + flush.system) / count,
       "memory per recent message (bytes)": Math.max(0, kept / count),
     };
