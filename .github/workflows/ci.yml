@@ -22,6 +22,7 @@ jobs:
           - test:coverage
           - contract
           - test:console
+          - compat -- rolling-upgrade
           - bench -- cost
           - test:deep -- --shard=1/3
           - test:deep -- --shard=2/3
@@ -31,7 +32,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # The cost benchmark builds an earlier commit.
+          # The rolling upgrade and the cost benchmark build earlier commits.
           fetch-depth: 0
           persist-credentials: false
       - uses: actions/setup-node@v5

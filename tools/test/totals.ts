@@ -1,6 +1,6 @@
-// Prints the summary that ends `.ci/run`: the steps with their times, the skipped tests, and the totals. The argument is
-// a folder with `steps.tsv` and the JUnit reports of the test runs.
-import { readdirSync, readFileSync } from "node:fs";
+// Prints the summary that ends `.ci/run`: the skipped tests, the steps with their times, what could not run, and the
+// totals. The argument is a folder with `steps.tsv`, `not-run.tsv` and the JUnit reports of the test runs.
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 type Outcome = "passed" | "failed" | "skipped";
@@ -25,13 +25,25 @@ function resultsOf(report: string): Result[] {
   });
 }
 
+const rowsOf = (table: string): string[][] =>
+  table.split("\n").flatMap((line) => (line === "" ? [] : [line.split("\t")]));
+
+function notRunLines(notRun: string): string[] {
+  const lines = [...Map.groupBy(rowsOf(notRun), ([, advice = ""]) => advice)].flatMap(([advice, rows]) => [
+    `not run: ${[...new Set(rows.map(([what]) => what))].join(", ")}`,
+    `  ${advice}`,
+  ]);
+  return lines.length === 0 ? [] : [...lines, ""];
+}
+
 /**
  * Returns the lines of the summary.
  *
  * @param steps - a line for each step, with its outcome, seconds and name, separated by tabs
+ * @param notRun - a line for each missing prerequisite, with what needs it and how to get it, separated by a tab
  */
-export function summary(steps: string, reports: readonly string[]): string[] {
-  const rows = steps.split("\n").flatMap((line) => (line === "" ? [] : [line.split("\t")]));
+export function summary(steps: string, reports: readonly string[], notRun = ""): string[] {
+  const rows = rowsOf(steps);
   const results = reports.flatMap(resultsOf);
   const countSteps = (outcome: Outcome): number => rows.filter(([each]) => each === outcome).length;
   const count = (outcome: Outcome): number => results.filter((result) => result.outcome === outcome).length;
@@ -48,6 +60,7 @@ export function summary(steps: string, reports: readonly string[]): string[] {
     "",
     ...rows.map(([outcome = "", seconds = "", name = ""]) => `${outcome.padEnd(8)}${seconds.padStart(5)} s  ${name}`),
     "",
+    ...notRunLines(notRun),
     `${count("passed")} passed, ${failed} failed, ${skipped.size + countSteps("skipped")} skipped`,
   ];
 }
@@ -56,5 +69,6 @@ if (import.meta.main) {
   const [folder = "."] = process.argv.slice(2);
   const read = (name: string): string => readFileSync(join(folder, name), "utf8");
   const reports = readdirSync(folder).filter((name) => name.endsWith(".xml"));
-  console.log(summary(read("steps.tsv"), reports.map(read)).join("\n"));
+  const notRun = existsSync(join(folder, "not-run.tsv")) ? read("not-run.tsv") : "";
+  console.log(summary(read("steps.tsv"), reports.map(read), notRun).join("\n"));
 }

@@ -9,11 +9,16 @@ export const OTHER_SITE = "other-site.example";
 const NAMES = ["chromium-headless-shell", "chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
 const ON_MACOS = "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome";
 
-/** Launches `CONCORD_TEST_BROWSER`, or Chromium or Chrome from the PATH. It never downloads a browser. */
-export async function launchBrowser(): Promise<Browser> {
+/** Returns `CONCORD_TEST_BROWSER`, or Chromium or Chrome from the PATH. */
+export function browserPath(): string | undefined {
   const folders = (process.env["PATH"] ?? "").split(delimiter);
   const candidates = [...NAMES.flatMap((name) => folders.map((folder) => join(folder, name))), ON_MACOS];
-  const executablePath = process.env["CONCORD_TEST_BROWSER"] ?? candidates.find((path) => existsSync(path));
+  return process.env["CONCORD_TEST_BROWSER"] ?? candidates.find((path) => existsSync(path));
+}
+
+/** Launches the browser of `browserPath`. It never downloads one. */
+export async function launchBrowser(): Promise<Browser> {
+  const executablePath = browserPath();
   if (executablePath === undefined)
     throw new Error(
       "This needs Chromium or Chrome. Install one (apt-get install chromium-headless-shell), or set CONCORD_TEST_BROWSER",
