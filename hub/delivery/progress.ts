@@ -60,7 +60,7 @@ export function stepsFor(old: Message, { status, part, channelId, sent, error }:
 
 const NO_CAUSE: Failure = { reason: "channel" };
 
-/** Commits a new version of a message. The caller holds `person.writing`. */
+/** Commits a new version of a message. */
 export function commitStep(
   person: Person,
   row: Pick<Row, "origin" | "mark">,

@@ -247,8 +247,9 @@ export class Campaigns {
   }
 }
 
-/** Returns whether the message was queued again. The caller holds the person's lock. */
+/** Returns whether the message was queued again. */
 async function retry(context: Context, person: Person, failed: Retried): Promise<boolean | "delayed"> {
+  person.assertWriting();
   const row = await rowFor(person, failed);
   if (row?.status !== "failed") return false;
   const { error, channelId: _, sent: __, ...message } = messageOf(row);

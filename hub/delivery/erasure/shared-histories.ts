@@ -191,16 +191,13 @@ export class SharedHistories {
   }
 }
 
-/**
- * The caller holds the person's lock.
- *
- * @param found - what remains of the message at each position. The message may have changed since it was read.
- */
+/** @param found - what remains of the message at each position. The message may have changed since it was read. */
 async function commitAll(
   person: Person,
   personId: string,
   found: ReadonlyMap<number, Message | undefined>,
 ): Promise<void> {
+  person.assertWriting();
   for (const [position, rest] of found) {
     const type = rest === undefined ? "deleted" : "updated";
     const row = await rowFor(person, { personId, position });

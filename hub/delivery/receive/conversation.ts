@@ -46,7 +46,7 @@ const WATERMARK_ROWS = 10_000;
 /** The clocks of a channel and the hub may differ by this much when both are right. */
 const CLOCK_SKEW_MS = 10_000;
 
-/** Applies a channel's events to one conversation. A repeated event changes nothing. The caller holds the lock. */
+/** Applies a channel's events to one conversation. A repeated event changes nothing. */
 export class Conversation {
   /** The outgoing messages for which a receipt has arrived, with the id of the part that it names. */
   readonly receipts: { readonly message: Message; readonly channelId: string | undefined }[] = [];
@@ -57,6 +57,7 @@ export class Conversation {
 
   /** @param firstPeriods - the periods that the history gets if an event starts it */
   constructor(person: Person, name: string, account: ActiveAccount, firstPeriods?: readonly Period[]) {
+    person.assertWriting();
     this.#firstPeriods = firstPeriods;
     this.#person = person;
     this.#name = name;

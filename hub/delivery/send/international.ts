@@ -7,11 +7,9 @@ const SEARCH_ROWS = 50;
 export const isNumber = ({ connector }: ActiveAccount, address: string): boolean =>
   connector.isInternational?.(`+${address}`) === true;
 
-/**
- * Returns whether the channel has reported this number, or an earlier message had it with its country code. The caller
- * holds the person's lock.
- */
+/** Returns whether the channel has reported this number, or an earlier message had it with its country code. */
 export async function wasInternational(person: Person, address: string): Promise<boolean> {
+  person.assertWriting();
   const { changed } = person.tail;
   const known = person.activity.number;
   if (known?.address === address && known.changed === changed) return known.isInternational;

@@ -228,8 +228,8 @@ export class Outbox {
 }
 
 /**
- * Accepts one message into this person's history, without following aliases. The caller holds `person.writing`, has
- * checked that the person has a history, and waits for durability.
+ * Accepts one message into this person's history, without following aliases. The caller has checked that the person
+ * has a history, and waits for durability.
  */
 export async function acceptFor(
   context: Context,
@@ -333,8 +333,8 @@ async function isKnown(person: Person, { id: given, idempotencyKey, index }: Ide
   return id !== undefined && (await findRow(person, id)) !== undefined;
 }
 
-/** The caller holds the person's lock. */
 async function submit(context: Context, person: Person, submission: Submission): Promise<Appended> {
+  person.assertWriting();
   const { name, requests, idempotencyKey, traceparent, caller, isDryRun } = submission;
   // A queue lags behind the accepted messages by a moment, which matters only if the limit is within reach.
   const waiting = (account: string): number => queueOf(context, account).sizeOf(person.key?.id ?? "");

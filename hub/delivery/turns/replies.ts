@@ -39,7 +39,7 @@ export async function findReply(
   return { id, substitute, row: rows.get(substitute) ?? rows.get(id) };
 }
 
-/** Returns the stored reply, which is that of an earlier attempt if there is one. The caller holds `person.writing`. */
+/** Returns the stored reply, which is that of an earlier attempt if there is one. */
 export async function storeReply(
   context: Context,
   person: Person,
@@ -47,6 +47,7 @@ export async function storeReply(
   { lease: _, index = 0, delta, offset, ...content }: ReplyRequest,
   options: SendOptions,
 ): Promise<Message> {
+  person.assertWriting();
   if (person.key?.id !== lease.offer.task.personId) throw lostLease();
   if (lease.source.status === "deleted")
     throw invalidArgument(

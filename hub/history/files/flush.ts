@@ -20,7 +20,7 @@ import { adopt, replace } from "./replace.ts";
 
 /**
  * Moves a person's tail into files, merges small files, and then lets the journal forget the changes. A crash at any
- * point leaves the journal with everything that the files may lack. The caller holds `person.filing`.
+ * point leaves the journal with everything that the files may lack.
  */
 export async function flush(groups: Groups, person: Person): Promise<void> {
   const { rows, changed } = person.startFlush();

@@ -61,8 +61,9 @@ export class FileStates {
     }
   }
 
-  /** Saves a profile, which shares its entry with the file state. The caller holds `person.writing`. */
+  /** Saves a profile, which shares its entry with the file state. */
   saveProfile(person: Person, profile: Profile): Promise<void> {
+    person.assertWriting();
     const { services, claim } = this.#partition;
     const key = person.existingKey;
     return this.#saving.run(async () => {

@@ -9,7 +9,7 @@ import { personSlice } from "../../load/time-slices.ts";
 import type { Person } from "./person.ts";
 import { consistently, findRows, newestRows, rowAt, summaryOf } from "./reads.ts";
 
-// The rules for additions and changes by a person's token. The caller of a change holds `person.writing`.
+// The rules for additions and changes by a person's token.
 
 /** The fields that `post` permits. `content` is not one, because sessions and models read roles and tool calls in it. */
 const POSTED_FIELDS = ["id", "conversation", "text", "files", "replyTo", "choice", "metadata", "role", "status"];

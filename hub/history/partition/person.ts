@@ -49,7 +49,7 @@ export class Person {
   readonly filing = new Mutex();
   /** Held while a group's changes are copied to its members. */
   readonly copying = new Mutex();
-  /** Held while a follower reads stored messages. */
+  /** Held while a follower reads stored messages. It is never held together with another of these locks. */
   readonly catchingUp = new Mutex();
   /** The operations and followers that keep this object in its partition. */
   users = 0;
@@ -188,14 +188,21 @@ export class Person {
     if (this.key === key) this.keptActivity = kept;
   }
 
-  /** Rejects a write unless there is space for it, as `Space.check` does. The caller holds `writing`. */
+  /** Throws unless `writing` is locked. A mutex does not know its holder, so another operation's lock also passes. */
+  assertWriting(): void {
+    invariant(this.writing.isLocked, "A change to a person must be made under the lock `writing`");
+  }
+
+  /** Rejects a write unless there is space for it, as `Space.check` does. */
   admit(caller: string, bytes?: number, count?: number): void {
+    this.assertWriting();
     this.partition.services.space.check(caller, bytes, count);
     this.payer = caller;
   }
 
-  /** Applies a change, hands it to the journal and queues it for the followers. The caller holds `writing`. */
+  /** Applies a change, hands it to the journal and queues it for the followers. */
   commit(given: Change): Row {
+    this.assertWriting();
     const { type, message, delta, origin, timeMs, copyTo, part } = given;
     const { position, changed } = message;
     invariant(changed === this.nextChange, "A change must have the person's next number");
@@ -222,8 +229,9 @@ export class Person {
     return row;
   }
 
-  /** Records a handling, and applies it once it is durable. The caller holds `writing`, and reports a failure of `durable`. */
+  /** Records a handling, and applies it once it is durable. The caller reports a failure of `durable`. */
   async commitHandling(handling: Handling): Promise<void> {
+    this.assertWriting();
     const key = this.existingKey;
     this.#retain({ type: "copied", changed: 0, handling }, undefined, handling.isMoved ? handling : undefined);
     this.partition.changed(this);
@@ -240,6 +248,7 @@ export class Person {
 
   /** Starts a flush. Returns what it must write before `finishFlush` lets the journal forget it. */
   startFlush(): { readonly rows: readonly Row[]; readonly changed: number } {
+    invariant(this.filing.isLocked, "A flush must run under the lock `filing`");
     this.#needsAfterFlush = undefined;
     this.#snapshotted = this.tail.changed;
     this.#waiting = 0;

@@ -30,9 +30,10 @@ import { attachmentsOf, isLive, isWithin, markOf, messageOf, type Row, withRole 
 import type { FileReference, Message, MessagePatch } from "../model/schema.ts";
 import { personSlice } from "../../load/time-slices.ts";
 
-// Checks a write against the history and commits it. The caller holds `person.writing` and waits for durability.
+// Checks a write against the history and commits it. The caller waits for durability.
 
 export async function keyForWriting(person: Person, name: string, periods?: readonly Period[]): Promise<PersonKey> {
+  person.assertWriting();
   if (person.key !== undefined) return person.key;
   person.key = await person.partition.services.keys.create(name, periods);
   person.partition.outdated.add(person.pseudonym);

@@ -6,7 +6,7 @@ import { sideOf } from "../partition/activity.ts";
 import type { Person } from "../partition/person.ts";
 import { blocksIn } from "../partition/reads.ts";
 
-// Changes who handles a person (ADR 58). The caller holds `person.writing`.
+// Changes who handles a person (ADR 58).
 
 /**
  * Returns who holds a person and why. It is empty if version 0.3.0 has since changed `handledBy` without `handling`.

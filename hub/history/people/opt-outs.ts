@@ -2,7 +2,7 @@ import { type OptOutSource, strongerOf } from "../keys/opt-outs.ts";
 import { addressesOf } from "../partition/activity.ts";
 import type { Person } from "../partition/person.ts";
 
-// Changes whether a person has opted out. The caller holds `person.writing`.
+// Changes whether a person has opted out.
 
 /** A time that is further ahead of the hub's clock is wrong, and must not block every later opt-in. */
 const CLOCK_SKEW_MS = 86_400_000;
