@@ -174,8 +174,9 @@ test("a hub that loses its partition while it prepares an event does not send it
   const app = await started(new MockEndpoint());
   await a.delivery.endpoints.put("app", app.endpoint);
   const resumed = Promise.withResolvers<undefined>();
-  const keyOf = a.engine.keyOf.bind(a.engine);
-  const read = vi.spyOn(a.engine, "keyOf").mockImplementation((name) => resumed.promise.then(() => keyOf(name)));
+  const { webhooks } = a.delivery;
+  const eventOf = webhooks.eventOf.bind(webhooks);
+  const read = vi.spyOn(webhooks, "eventOf").mockImplementation((task) => eventOf(task).finally(() => resumed.promise));
   await a.engine.append(`shop:${ann}`, [{ text: "Hello" }]);
   await expect.poll(() => read.mock.calls.length).toBe(1);
   await a.expire();

@@ -105,7 +105,6 @@ describe("a backlog in a file", () => {
 
   test("is sent without asking for the file again", async () => {
     const { rig, reads, release } = await draining();
-    // The survey of a new history reads the file too, but only at the first start.
     reads.mockClear();
     release();
     await rig.drained();

@@ -2,7 +2,7 @@ import { expect, onTestFinished } from "vitest";
 import { Concord } from "../../../node/index.ts";
 import type { HookRequest } from "../../hub/chaos/delivery/channels.ts";
 import { temporaryFolder } from "../folder.ts";
-import { QUICK } from "./delivery.ts";
+import { firstScan, QUICK } from "./delivery.ts";
 import { StorageFaults } from "./faults.ts";
 import { startTestHub, type TestHubOptions } from "./hub.ts";
 
@@ -30,7 +30,7 @@ export class HubCluster {
     return cluster;
   }
 
-  /** Starts a hub, and waits until every hub has its share of the partitions. */
+  /** Starts a hub, and waits until every hub has its share of the partitions, and each has been scanned. */
   async join(given: TestHubOptions = {}) {
     const options = { ...this.#options, ...given };
     const { store, directory: dataDir } = this;
@@ -81,6 +81,7 @@ export class HubCluster {
     };
     this.hubs.add(hub);
     await this.balanced();
+    await firstScan(engine, store);
     return hub;
   }
 

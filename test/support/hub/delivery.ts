@@ -33,6 +33,15 @@ export function openDelivery(engine: Engine, store: KeyValueStore, given: Partia
   return Delivery.open({ ...options, ...given, testing: { ...QUICK, ...given.testing } });
 }
 
+/**
+ * Waits until every partition of a new history has had its first scan. That scan runs in the background, and would
+ * otherwise read the keys and files of a test's first people, which a spy would count and an armed fault would hit.
+ */
+export async function firstScan(engine: Engine, store: KeyValueStore): Promise<void> {
+  const { partitions } = engine.hubs.ownership;
+  await expect.poll(() => store.count({ prefix: `hub/data/surveyed/${partitions}/` })).toBe(partitions);
+}
+
 /** A hub without its API: a real delivery on a `TestHistory`. It starts with the `webhook` account `shop`. */
 export class TestDelivery {
   delivery!: Delivery;
@@ -64,6 +73,7 @@ export class TestDelivery {
       await rig.storage[Symbol.asyncDispose]();
     });
     await rig.delivery.accounts.put("shop", { ...rig.channel.account, ...settings });
+    await firstScan(rig.engine, rig.storage.store);
     return rig;
   }
 
