@@ -16,12 +16,12 @@ function writePart(word: string): void {
   writeFileSync(join(folder, "part.cjs"), `exports.word = () => require("node:path").basename("/${word}");`);
 }
 
-function start(afterwards = "", env: NodeJS.ProcessEnv = {}): Child {
+function start(afterwards = "", cacheFolder = [folder]): Child {
   const script = `
     const { loadBundle } = require(${JSON.stringify(join(import.meta.dirname, "code-cache.ts"))});
-    process.stdout.write(loadBundle(process.argv[1]).main());
+    process.stdout.write(loadBundle(process.argv[1], process.argv[2]).main());
     ${afterwards}`;
-  return Child.node(["-e", script, join(folder, "main.cjs")], { env: { NODE_COMPILE_CACHE: folder, ...env } });
+  return Child.node(["-e", script, join(folder, "main.cjs"), ...cacheFolder], { env: {} });
 }
 
 const cacheFiles = (): string[] => globSync(join(folder, "*/part.cjs-+([0-9a-f])"));
@@ -62,7 +62,7 @@ test("runs if the cache can be neither read nor written", async () => {
   expect(globSync(`${file}.*`)).toEqual([]);
 });
 
-test("saves nothing if the compile cache is disabled", async () => {
-  expect(await start("", { NODE_DISABLE_COMPILE_CACHE: "1" }).output()).toBe("café");
+test("saves nothing without a folder", async () => {
+  expect(await start("", []).output()).toBe("café");
   expect(cacheFiles()).toEqual([]);
 });

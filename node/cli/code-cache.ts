@@ -3,8 +3,8 @@
  * own cache before a module runs, so each start would compile every function that it calls: see adr/0070.
  */
 import { isAscii } from "node:buffer";
-import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { createRequire, getCompileCacheDir } from "node:module";
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { basename, dirname, join } from "node:path";
 import { Script } from "node:vm";
 import { crc32 } from "node:zlib";
@@ -15,13 +15,14 @@ const SAVE_DELAY_MS = 2_000;
 const CHECKSUM_BYTES = 4;
 /** The position of the hash of V8's flags in the header of its cached data. */
 const FLAGS_HASH = { start: 12, end: 16 } as const;
+/** Unlike the subfolder of Node.js, this one has no user id in its name, so every user can read the image's cache. */
+const SUBFOLDER = `concord-${process.version}-${process.arch}`;
 
-/** Returns the exports of a bundle's entry file. The cache shares the folder of Node.js's compile cache. */
-export function loadBundle(entry: string): unknown {
-  const cacheDirectory = getCompileCacheDir();
+/** Returns the exports of a bundle's entry file. The launcher passes a `cacheFolder` only if it can be trusted. */
+export function loadBundle(entry: string, cacheFolder: string | undefined): unknown {
   const directory = dirname(entry);
   const requireOutside = createRequire(entry);
-  const cache = cacheDirectory === undefined ? undefined : new CodeCache(cacheDirectory);
+  const cache = cacheFolder === undefined ? undefined : new CodeCache(join(cacheFolder, SUBFOLDER));
   const modules = new Map<string, { exports: unknown }>();
   const load = (name: string): unknown => {
     if (cache === undefined || !name.startsWith("./")) return requireOutside(name);
@@ -101,6 +102,7 @@ function saveCode({ file, script, sourceChecksum, header }: Unsaved): void {
   const temporary = `${file}.${process.pid}`;
   try {
     // On a read-only file system, this fails before any time is spent on serializing.
+    if (!existsSync(dirname(file))) mkdirSync(dirname(file), { mode: 0o700 });
     writeFileSync(temporary, "", { flag: "wx", mode: 0o600 });
     const code = script.createCachedData();
     // Concord changes flags of the garbage collector as it runs. They do not affect bytecode, but V8 would reject it.

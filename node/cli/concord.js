@@ -10,6 +10,12 @@ const builtin = (name) => process.getBuiltinModule(name);
 
 /** This variable passes the launcher's process id to its child. `service-manager.ts` has a copy of the name. */
 const LAUNCHER_VARIABLE = "_CONCORD_LAUNCHER_PID";
+/** The archive's script moves `NODE_COMPILE_CACHE` to this variable, so that Node.js cannot use it unchecked. */
+const CACHE_VARIABLE = "_CONCORD_COMPILE_CACHE";
+const WRITABLE_BY_OTHERS = 0o022;
+const SEARCHABLE_BY_OTHERS = 0o011;
+/** In a sticky folder such as /tmp, only the owner of an entry can replace it. */
+const STICKY = 0o1000;
 /** The signals that people and service managers send. systemd's watchdog sends SIGABRT. */
 const FORWARDED_SIGNALS = ["SIGHUP", "SIGINT", "SIGQUIT", "SIGABRT", "SIGUSR1", "SIGUSR2", "SIGTERM"];
 const PARENT_CHECK_MS = 250;
@@ -33,7 +39,7 @@ async function run() {
   // Node.js abandons an address after 250 ms, which is less than the round trip of a slow link.
   if (!hasNodeFlag("network-family-autoselection-attempt-timeout"))
     builtin("node:net").setDefaultAutoSelectFamilyAttemptTimeout(ADDRESS_MS);
-  builtin("node:module").enableCompileCache();
+  const cacheFolder = enableCache();
   const { existsSync } = builtin("node:fs");
   // A checkout that was installed without running scripts has no build.
   const entry = [`../../dist/program/${program}.js`, `../../${program}/main.ts`]
@@ -44,8 +50,69 @@ async function run() {
     process.exitCode = 69;
     return;
   }
-  const { main } = await import(entry.href);
+  const exports = await import(entry.href);
+  const { main } = exports.load?.(cacheFolder) ?? exports;
   process.exitCode = await main(process.argv.slice(2), process.env);
+}
+
+/** Enables Node.js's compile cache and returns its folder, unless another user could write code there: see adr/0072. */
+function enableCache() {
+  const { env } = process;
+  if (env.NODE_DISABLE_COMPILE_CACHE !== undefined) return undefined;
+  const user = process.geteuid?.();
+  const cache = openCache(env.NODE_COMPILE_CACHE || env[CACHE_VARIABLE] || defaultCache(user), user);
+  if (cache === undefined) {
+    // Worker threads and child processes would use the folder unchecked.
+    delete env.NODE_COMPILE_CACHE;
+    return undefined;
+  }
+  if (env.NODE_COMPILE_CACHE) env.NODE_COMPILE_CACHE = cache.path;
+  // Node.js creates a subfolder, which some masks would leave writable by the group.
+  const mask = process.umask(0o077);
+  builtin("node:module").enableCompileCache(cache.pinnedPath);
+  process.umask(mask);
+  return cache.pinnedPath;
+}
+
+function defaultCache(user) {
+  return builtin("node:path").join(builtin("node:os").tmpdir(), `concord-compiled-${user ?? "user"}`);
+}
+
+/** Creates the folder if necessary. Returns undefined if it cannot be opened or trusted. */
+function openCache(folder, user) {
+  const { existsSync, mkdirSync, openSync, realpathSync } = builtin("node:fs");
+  const { basename, dirname, join, resolve } = builtin("node:path");
+  try {
+    const absolute = resolve(folder);
+    if (!existsSync(absolute)) mkdirSync(absolute, { recursive: true, mode: 0o700 });
+    // Windows has neither user ids nor modes, and gives each user a temporary folder.
+    if (user === undefined) return { path: absolute, pinnedPath: absolute };
+    const path = join(realpathSync.native(dirname(absolute)), basename(absolute));
+    const canPin = existsSync("/proc/self/fd");
+    if (!isTrusted(path, user, canPin)) return undefined;
+    // A cleaner may delete the folder from /tmp while a server runs, and then anyone can create another of that name.
+    return { path, pinnedPath: canPin ? `/proc/self/fd/${openSync(path, "r")}` : path };
+  } catch {
+    return undefined;
+  }
+}
+
+/** Whether only this user and root can change the folder, its entries and its parents. */
+function isTrusted(folder, user, allowsStickyParents) {
+  const { lstatSync, readdirSync } = builtin("node:fs");
+  const parents = [...folder.matchAll(/\//g)].map(({ index }) => folder.slice(0, index + 1));
+  let isReachable = true;
+  const isSafe = (stats, allowsSticky = false) => {
+    if (stats.isSymbolicLink() || (stats.uid !== user && stats.uid !== 0)) return false;
+    return !isReachable || (stats.mode & WRITABLE_BY_OTHERS) === 0 || (allowsSticky && (stats.mode & STICKY) !== 0);
+  };
+  for (const path of [...parents, folder]) {
+    const stats = lstatSync(path);
+    if (!isSafe(stats, allowsStickyParents && path !== folder)) return false;
+    // The modes below a private folder do not matter.
+    isReachable &&= (stats.mode & SEARCHABLE_BY_OTHERS) !== 0;
+  }
+  return readdirSync(folder).every((name) => isSafe(lstatSync(`${folder}/${name}`)));
 }
 
 function hasNodeFlag(name) {

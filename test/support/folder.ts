@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { chmodSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
@@ -13,6 +13,14 @@ export function temporaryFolder({ onDisk = false, inMemory = false } = {}): stri
   const parent = onDisk ? (process.env["CONCORD_TEST_DISK"] ?? tmpdir()) : usual;
   const folder = mkdtempSync(join(parent, "concord-"));
   folders.push(folder);
+  return folder;
+}
+
+/** Creates a temporary folder that other users can reach, unlike the private folders of a run. */
+export function reachableFolder(mode = 0o755): string {
+  const folder = mkdtempSync("/tmp/concord-");
+  folders.push(folder);
+  chmodSync(folder, mode);
   return folder;
 }
 

@@ -95,7 +95,7 @@ const cachedEntries: Plugin = {
     if (!id.startsWith(CACHED)) return null;
     return [
       `import { loadBundle } from ${JSON.stringify(join(ROOT, "node/cli/code-cache.ts"))};`,
-      `export const { main } = loadBundle(import.meta.dirname + "/${id.slice(CACHED.length)}.cjs");`,
+      `export const load = (cache) => loadBundle(import.meta.dirname + "/${id.slice(CACHED.length)}.cjs", cache);`,
     ].join("\n");
   },
 };
