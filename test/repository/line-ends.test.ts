@@ -63,7 +63,12 @@ describe.skipIf(process.platform !== "linux")("the Dockerfile", () => {
   });
 
   test.each([
-    ["starts", "mkdir first compiled; trap 'exit 0' TERM; touch ready; while :; do sleep 0.05; done", "300", 0],
+    [
+      "starts",
+      "mkdir -p first compiled/v24-0; trap 'exit 0' TERM; touch ready; while :; do sleep 0.05; done",
+      "300",
+      0,
+    ],
     ["exits", "exit 1", "300", 1],
     ["hangs", "exec sleep 400", "0.2", 1],
   ])("ends if the first member %s", (_, member, seconds, status) => {
