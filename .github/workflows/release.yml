@@ -37,6 +37,10 @@ jobs:
       - uses: azure/setup-helm@v4
       - run: npm ci --ignore-scripts
       - run: npm run release -- files --tag "$GITHUB_REF_NAME"
+      - name: Check that the archive for this runner starts
+        run: |
+          tar -xzf release/concord-*-linux-x64.tar.gz -C "$RUNNER_TEMP"
+          "$RUNNER_TEMP"/concord-*-linux-x64/bin/concord --version
       - name: Check that the release can be published
         env:
           GH_TOKEN: ${{ github.token }}

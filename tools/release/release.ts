@@ -5,10 +5,12 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { VERSION } from "../../common/package.ts";
 import { IMAGE } from "../generate/manifest.ts";
+import { buildArchive } from "./archive.ts";
+import { PLATFORMS } from "./platforms.ts";
 import { fail, run } from "./run.ts";
 import { CHARTS, releaseNotes, versionProblems } from "./version.ts";
 
-const STEPS = new Map([
+const STEPS = new Map<string, () => Promise<void> | void>([
   ["files", buildFiles],
   ["image", buildImage],
 ]);
@@ -19,9 +21,9 @@ const { steps, tag } = parseArguments();
 if (tag !== `v${VERSION}`) fail(`The tag is ${tag}, but package.json has version ${VERSION}. Use v${VERSION}.`);
 const problems = versionProblems(VERSION);
 if (problems.length > 0) fail(problems.join("\n"));
-for (const step of steps) step();
+for (const step of steps) await step();
 
-function parseArguments(): { steps: (() => void)[]; tag: string } {
+function parseArguments(): { steps: (() => Promise<void> | void)[]; tag: string } {
   try {
     const options = { tag: { type: "string", default: `v${VERSION}` } } as const;
     const { values, positionals } = parseArgs({ options, allowPositionals: true });
@@ -35,13 +37,14 @@ function parseArguments(): { steps: (() => void)[]; tag: string } {
   }
 }
 
-function buildFiles(): void {
+async function buildFiles(): Promise<void> {
   // The package includes all of dist/, so it must not have files of an earlier build.
   for (const folder of ["dist", "release"]) rmSync(folder, { recursive: true, force: true });
   mkdirSync("release");
   run("helm", "package", ...CHARTS, "--destination=release");
   run("npm", "run", "build");
   run("npm", "pack", "--ignore-scripts", "--silent", "--pack-destination=release", ".", "./dist/concord-client");
+  for (const platform of PLATFORMS) await buildArchive(platform, "release");
   copyFileSync("charts/concord-operator.yaml", "release/concord-operator.yaml");
   copyFileSync("dist/concord.cdx.json", `release/concord-${VERSION}.cdx.json`);
   const sums = readdirSync("release").map((name) => `${hash("sha256", readFileSync(`release/${name}`))}  ${name}\n`);

@@ -17,7 +17,7 @@ export const LEFT_OUT: readonly string[] = [
   "common/objects/s3/{bucket,location}.test.ts",
   "test/hub/**/{*payloads,import*,account-test,grpc*}.test.ts",
   // These run the scripts that make a release or set up Kubernetes.
-  "test/repository/{release,kubernetes-script}.test.ts",
+  "test/repository/{release,archive,kubernetes-script}.test.ts",
   // These run the hub's command line, SQL engine or chaos scenarios as processes.
   "test/hub/**/{cli,sql,chaos}*.test.ts",
   "test/hub/across/*.test.ts",
