@@ -8,11 +8,12 @@ import { json } from "node:stream/consumers";
 import { connect } from "node:tls";
 import { Webhook } from "standardwebhooks";
 import { Agent, fetch } from "undici";
-import { expect, onTestFinished, test } from "vitest";
+import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
 import { startScriptedModel } from "../../examples/scripted-model.ts";
 import { programPath } from "../repository/programs.ts";
-import { Child, killChildren } from "../support/child.ts";
+import { unpackArchive } from "../support/archive.ts";
+import { Child, EXECUTABLE, killChildren } from "../support/child.ts";
 import { temporaryFolder } from "../support/folder.ts";
 import { freePort } from "../support/free-port.ts";
 import { auditLines } from "../support/hub/command.ts";
@@ -21,7 +22,6 @@ import type { Fields } from "../support/hub/hub.ts";
 // Follows docs/hub/one-server.md below a temporary root. The test starts the services in place of systemd and Docker.
 
 const CHECKOUT = join(import.meta.dirname, "../..");
-const RECIPE = join(CHECKOUT, "examples/one-server");
 const PAGE = readFileSync(join(CHECKOUT, "docs/hub/one-server.md"), "utf8");
 const BLOCKS = Array.from(PAGE.matchAll(/```sh\n(.*?)```/gs), ([, block]) => block!);
 const SECRET = `whsec_${btoa("the secret of a test account")}`;
@@ -41,6 +41,12 @@ docker() {
     *) systemctl "$@" ;;
   esac
 }`;
+
+let archive: string;
+
+beforeAll(async () => {
+  archive = await unpackArchive(temporaryFolder({ onDisk: true }));
+});
 
 interface Service {
   readonly command: readonly string[];
@@ -67,11 +73,14 @@ class Server {
 
   constructor(platform: "systemd" | "Compose", hubPort: number, proxyPort: number, modelUrl: string) {
     this.#platform = platform;
+    const [installed, command] =
+      platform === "systemd" ? [archive, join(archive, "bin/concord")] : [CHECKOUT, EXECUTABLE];
+    const recipe = join(installed, "examples/one-server");
     this.#replacements = [
       [/\/(etc|var)\/(?=concord|caddy|systemd|lib\/concord|backups)/g, `${this.root}$&`],
       [/\/run\/secrets/g, `${this.root}/etc/concord-bot`],
       [/\/opt\/concord\/examples\/one-server/g, this.recipe],
-      [/\/opt\/concord/g, CHECKOUT],
+      [/\/opt\/concord/g, installed],
       [/ -[og] concord-hub/g, ""],
       [/(127\.0\.0\.1|0\.0\.0\.0|hub):8480/g, `127.0.0.1:${hubPort}`],
       [/(?<=trusted-proxies=)172\.30\.84\.2\b/g, "127.0.0.1"],
@@ -82,9 +91,9 @@ class Server {
       [/hub\.example\.com/g, `127.0.0.1:${proxyPort}`],
     ];
     for (const folder of ["recipe", "bin", "etc/systemd/system"]) mkdirSync(this.at(folder), { recursive: true });
-    symlinkSync(join(CHECKOUT, "node/cli/concord.js"), this.at("bin/concord"));
-    for (const name of readdirSync(RECIPE))
-      writeFileSync(join(this.recipe, name), this.#local(readFileSync(join(RECIPE, name), "utf8")));
+    symlinkSync(command, this.at("bin/concord"));
+    for (const name of readdirSync(recipe))
+      writeFileSync(join(this.recipe, name), this.#local(readFileSync(join(recipe, name), "utf8")));
     expect(this.read("recipe/Caddyfile")).toMatch(/skip_install_trust.*bind 127.0.0.1.*issuer internal/s);
     onTestFinished(killChildren);
   }
