@@ -5,10 +5,10 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import { VERSION } from "../../common/package.ts";
 import { nativePackages } from "../../tools/release/packages.ts";
 import { PLATFORMS } from "../../tools/release/platforms.ts";
-import { THIS_PLATFORM, unpackArchive } from "../support/archive.ts";
 import { Child, type ChildOptions } from "../support/child.ts";
 import { reachableFolder } from "../support/folder.ts";
 import { freePort, freeUrl } from "../support/free-port.ts";
+import { THIS_PLATFORM, unpackArchive } from "./archives.ts";
 import { textOf } from "./documents.ts";
 
 test.each(PLATFORMS)("the archive for $uname has its own DuckDB, and no other platform's packages", (platform) => {
