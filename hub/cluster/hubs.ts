@@ -113,7 +113,7 @@ export class Hubs {
   }
 
   /** Defines work for every hub. Calling it returns a promise for each, starting with this one. */
-  atEach<Args, Result>(name: string, handler: Handler<Args, Result>): (args: Args) => Promise<Result>[] {
+  atEach<Args = undefined, Result = void>(name: string, handler: Handler<Args, Result>): (args: Args) => Promise<Result>[] {
     const call = this.atHub(name, handler);
     return (args) => [undefined, ...this.otherUrls()].map((url) => call(url, args));
   }

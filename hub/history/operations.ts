@@ -44,11 +44,11 @@ export type Operations = ReturnType<typeof defineOperations>;
 export function defineOperations({ people, runner, directory, flusher, eraser, sql, transfers }: OperationParts) {
   const { hubs } = people.services;
   const flush = async (number: number): Promise<void> => flusher.flushAll([await people.running(number)]);
-  const defineUpdate = (name: string) =>
+  const defineUpdate = (name: "update" | "attach") =>
     runner.defineWrite(name, (person, { id, patch, ...options }: { id: string; patch: MessagePatch } & UpdateOptions) =>
       updateMessage(person, id, patch, options),
     );
-  const defineErase = (operation: string, endsOptOut: boolean) =>
+  const defineErase = (operation: "erase" | "eraseWithOptOut", endsOptOut: boolean) =>
     runner.defineUse(operation, async (person, name: string | undefined) => {
       const { cacheKey } = person;
       return eraser.erase(person, name, endsOptOut).finally(() => sql.forget(cacheKey));

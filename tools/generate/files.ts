@@ -27,6 +27,7 @@ import { buildManifest } from "./manifest.ts";
 import { withGenerated } from "./markdown.ts";
 import { META_ERRORS } from "./meta-errors.ts";
 import { hubMetrics, nodeMetrics, operatorMetrics, shipperMetrics } from "./metrics.ts";
+import { protocolReport } from "./protocol.ts";
 import {
   CLUSTER_RULES,
   EDIT_RULES,
@@ -94,6 +95,7 @@ export function generatedFiles(): readonly (readonly [string, string])[] {
     ["charts/olm/Dockerfile", HEADER + bundleDockerfile()],
     ["node/api/http/openapi.json", `${JSON.stringify(openApiDocument(ENDPOINT_GROUPS, VERSION), null, 2)}\n`],
     ["node/api/etcd/rpc.json", `${JSON.stringify(etcdMessages(), null, 2)}\n`],
+    ["hub/cluster/protocol.txt", protocolReport()],
     ["test/security/CASES.md", casesPage(CASES, taggedTests())],
     ...ADR_FOLDERS.map((folder): [string, string] => [`${folder}/README.md`, adrIndex(folder)]),
     ...DOCUMENTS.map(([path, parts]): [string, string] => [

@@ -6,6 +6,9 @@ import { within } from "../../../common/timers.ts";
 /** The timeout for the hub that keeps a key's counter. After it, this hub counts locally, which bounds the delay. */
 const OWNER_MS = 500;
 
+/** Names a limit in its error, and in the call that counts a request at another hub. */
+type RateName = "--person-rate" | "--user-rate" | "--total-rate" | "sign-in attempts";
+
 /** A limit of requests per minute across all hubs. Each key is counted at one of them. */
 export class Rate {
   readonly #flag: string;
@@ -13,7 +16,7 @@ export class Rate {
   readonly #countAtOwner: ((key: string) => Promise<number | undefined>) | undefined;
 
   /** @param perMinute - 0 or undefined for no limit */
-  constructor(flag: string, perMinute: number | undefined, hubs: Hubs | undefined) {
+  constructor(flag: RateName, perMinute: number | undefined, hubs: Hubs | undefined) {
     this.#flag = flag;
     this.#limiter = perMinute ? new RateLimiterMemory({ points: perMinute, duration: 60 }) : undefined;
     if (hubs?.isShared !== true) return;

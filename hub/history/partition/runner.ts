@@ -13,6 +13,12 @@ export type ForPerson<Args, Result> = (pseudonym: string, args: Args, signal?: A
 type Work<Args, Result> = (person: Person, args: Args, signal?: AbortSignal) => Result | Promise<Result>;
 type Step<Result> = (person: Person) => Result | Promise<Result>;
 
+/** What another hub receives for a `ForPerson` call. */
+export interface Job<Args> {
+  readonly pseudonym: string;
+  readonly args: Args;
+}
+
 /** Up to this many requests for one person run without waiting for a time slice. */
 const BURST_WRITES = 4;
 
@@ -38,7 +44,7 @@ export class Runner {
     const { hubs } = this.#people.services;
     const call = hubs.atOwner(
       name,
-      (job: { pseudonym: string; args: Args }, signal) => work(job.pseudonym, job.args, signal),
+      (job: Job<Args>, signal) => work(job.pseudonym, job.args, signal),
       routing,
     );
     return (pseudonym, args, signal) => call(hubs.partitionOf(pseudonym), { pseudonym, args }, signal);

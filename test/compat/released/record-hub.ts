@@ -14,6 +14,7 @@ import type { Recorder } from "./recorder.ts";
 /** Records the hub's data, responses and public names in the release's folder `hub/`. */
 export async function recordHub(program: ReleasedProgram, recorder: Recorder, work: string): Promise<void> {
   cpSync(join(program.checkout, "hub/api/hub.proto"), recorder.release.path("hub/hub.proto"));
+  cpSync(join(program.checkout, "hub/cluster/protocol.txt"), recorder.release.path("hub/protocol.txt"));
   await using service = await HubService.open();
   // The service does not respond, so messages and events stay in their queues.
   const respond = service.fault("hang", { times: Infinity });
