@@ -3,7 +3,8 @@ import { ConcordError } from "../../common/errors.ts";
 import type { Logger } from "../../common/observability/log.ts";
 import { partitionOf, partitionOfName } from "./assignment.ts";
 import { isDisconnected } from "./caller.ts";
-import { type Claim, isMoved, movedError, type Ownership, type Release } from "./ownership.ts";
+import { type Feature, FEATURES } from "./features.ts";
+import { type Claim, isMoved, movedError, type Ownership } from "./ownership.ts";
 import { isUnreachable, Peers } from "./peers.ts";
 import { LEASE_SECONDS } from "./registration.ts";
 import { within } from "../../common/timers.ts";
@@ -26,7 +27,7 @@ export interface Routing {
 
 /**
  * Runs named work at the hub that owns a partition, or at every hub. All hubs define the same work, and a hub that is
- * alone calls it directly. Names, arguments and results are a protocol between versions: add to them, never change them.
+ * alone calls it directly. Names, arguments and results are a protocol between versions, which `protocol.txt` lists.
  */
 export class Hubs {
   readonly ownership: Ownership;
@@ -47,16 +48,22 @@ export class Hubs {
     return this.peers !== undefined;
   }
 
+  /** Returns whether every registered hub has a feature. */
+  supports(feature: Feature): boolean {
+    return this.ownership.olderHubs(FEATURES[feature].since).length === 0;
+  }
+
   /**
    * Rejects a feature while a hub that would misread it is registered.
    *
-   * @param feature - the subject of a sentence, such as `A pulled endpoint`
-   * @param since - the first release that has it, by default 0.3.0
+   * @param parent - names the object that has the feature as a field, such as `messages[2]`
    */
-  requireUpgraded(feature: string, since?: Release): void {
+  require(feature: Feature, parent?: string): void {
+    const { since, subject = feature } = FEATURES[feature];
     const older = this.ownership.olderHubs(since);
     if (older.length === 0) return;
-    const message = `${feature} needs a newer version of these hubs: ${older.join(", ")}. Finish the upgrade`;
+    const name = parent === undefined ? subject : `${parent}.${subject}`;
+    const message = `${name} needs a newer version of these hubs: ${older.join(", ")}. Finish the upgrade`;
     throw new ConcordError("CONCORD_MEMBERS_TOO_OLD", message);
   }
 
@@ -113,7 +120,10 @@ export class Hubs {
   }
 
   /** Defines work for every hub. Calling it returns a promise for each, starting with this one. */
-  atEach<Args = undefined, Result = void>(name: string, handler: Handler<Args, Result>): (args: Args) => Promise<Result>[] {
+  atEach<Args = undefined, Result = void>(
+    name: string,
+    handler: Handler<Args, Result>,
+  ): (args: Args) => Promise<Result>[] {
     const call = this.atHub(name, handler);
     return (args) => [undefined, ...this.otherUrls()].map((url) => call(url, args));
   }

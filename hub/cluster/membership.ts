@@ -7,7 +7,8 @@ import { ConcordError } from "../../common/errors.ts";
 import type { Logger } from "../../common/observability/log.ts";
 import { VERSION } from "../../common/package.ts";
 import { assign } from "./assignment.ts";
-import { type Claim, type HubInfo, type Keeper, type Ownership, FEATURE_LEVELS, type Release } from "./ownership.ts";
+import { FEATURE_LEVELS, OWN_FEATURE_LEVEL, type Release } from "./features.ts";
+import type { Claim, HubInfo, Keeper, Ownership } from "./ownership.ts";
 import { clusterPrefix, type HubRow, HUBS, Registration } from "./registration.ts";
 
 const TICK_MS = 250;
@@ -81,7 +82,7 @@ export class Membership implements Ownership {
     const row: HubRow = {
       version: VERSION,
       reads: options.reads,
-      features: FEATURE_LEVELS["0.4.0"],
+      features: OWN_FEATURE_LEVEL,
       state: "starting",
     };
     using opened = new DisposableStack();
@@ -140,7 +141,7 @@ export class Membership implements Ownership {
     }));
   }
 
-  olderHubs(than: Release = "0.3.0"): string[] {
+  olderHubs(than: Release): string[] {
     const older = this.#rowsBelow<HubRow>(HUBS).filter(([, { features = 0 }]) => features < FEATURE_LEVELS[than]);
     return older.map(([, { url = "one that is starting", version }]) => `${url} (${version})`);
   }

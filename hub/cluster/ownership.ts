@@ -1,10 +1,7 @@
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError } from "../../common/errors.ts";
 import type { Compare, Operation } from "../../node/contract/operations.ts";
-
-/** The feature level of each release that adds fields or work that older hubs misread. See `Hubs.requireUpgraded`. */
-export const FEATURE_LEVELS = { "0.3.0": 1, "0.4.0": 2 } as const;
-export type Release = keyof typeof FEATURE_LEVELS;
+import type { Release } from "./features.ts";
 
 /** A hub's ownership of one partition, from acquiring the partition until losing it. */
 export interface Claim {
@@ -51,8 +48,8 @@ export interface Ownership {
   leave(): Promise<void>;
   /** Returns an empty list if this process runs alone. */
   hubs(): HubInfo[];
-  /** Names the hubs that lack the features of a release, by default 0.3.0. */
-  olderHubs(than?: Release): string[];
+  /** Names the hubs that lack the features of a release. */
+  olderHubs(than: Release): string[];
   /** Returns the URL of the hub that has locked a partition. */
   ownerOf(number: number): string | undefined;
   /** Resolves when the owners may have changed, and at least four times a second. */

@@ -88,4 +88,4 @@ export function commitProgress(person: Person, row: Row, progress: Progress): Me
  */
 const isLong = ({ tail, partition }: Person, row: Row, message: Message): boolean =>
   (tail.sending.has(row.position) || partsOf(message).length * row.json.length > REPEATED_MAX) &&
-  partition.services.hubs.ownership.olderHubs("0.4.0").length === 0;
+  partition.services.hubs.supports("partRecords");

@@ -124,7 +124,7 @@ export class Engine implements Backend {
     const messages = checkedMessages(given);
     const { idempotencyKey, onConflict } = checked("options", schema.AppendOptions, options);
     if (idempotencyKey !== undefined) checkedName("idempotencyKey", idempotencyKey);
-    if (messages.some(({ choice }) => choice !== undefined)) this.hubs.requireUpgraded("choice", "0.4.0");
+    if (messages.some(({ choice }) => choice !== undefined)) this.hubs.require("choice");
     if (messages.some(({ copyTo }) => copyTo?.includes(name)))
       throw invalidArgument(
         "copyTo includes the person whose history already stores the message. List only the other members",
@@ -141,7 +141,7 @@ export class Engine implements Backend {
     const change = { patch: checkedPatch(given), id: checkedName("id", id), ...options };
     if (change.patch.onChannel === true)
       throw invalidArgument("patch.onChannel needs the accounts of a hub. Use History.connect, or leave it out");
-    if (change.patch.status === "open") this.hubs.requireUpgraded("Starting a message again");
+    if (change.patch.status === "open") this.hubs.require("reopening");
     return this.#owner[change.patch.attach ? "attach" : "update"](this.pseudonymOf(name), change);
   }
 
@@ -316,7 +316,7 @@ export class Engine implements Backend {
   }
 
   async #eraseOne(name: string, keepOptOut: boolean): Promise<ErasureReport> {
-    const isEnding = !keepOptOut && this.hubs.ownership.olderHubs("0.4.0").length === 0;
+    const isEnding = !keepOptOut && this.hubs.supports("optOutErasure");
     const erase = isEnding ? this.#owner.eraseWithOptOut : this.#owner.erase;
     // An owner of version 0.2.0 reports nothing.
     const { keptOptOut, ...erased }: Partial<Erased> = await erase(this.pseudonymOf(name), name);

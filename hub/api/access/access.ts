@@ -87,7 +87,6 @@ const NAME_USES: Readonly<Record<string, NameUse>> = {
 };
 /** The operations that create a history or prepare one. They treat a name without a channel prefix as an exact name. */
 const STARTING = new Set(["append", "upload", "importSalt", "createToken"]);
-const NARROW_TOKEN = "A token with post or conversations";
 const BEARER = /^bearer +([!-~]+)$/i;
 export const tokenOf = (authorization = ""): string | undefined => BEARER.exec(authorization)?.[1];
 
@@ -134,7 +133,7 @@ export class Access {
     const admission = demand.person === undefined ? identified : await this.#resolved(identified);
     this.#require(admission, demand.permission);
     // If the person's partition were on an older hub, that hub would ignore the token's limits.
-    if (isNarrow(admission.caller)) this.#hubs?.requireUpgraded(NARROW_TOKEN);
+    if (isNarrow(admission.caller)) this.#hubs?.require("narrowTokens");
     // The caller's own limit comes first, so that a caller who exceeds it cannot use up the total.
     const { person, user } = admission.caller;
     if (person !== undefined) await this.#rates.person.count(person);
@@ -231,7 +230,7 @@ export class Access {
     for (const verb of verbs) this.#require({ ...admission, person }, verb === "post" ? "write" : verb);
     const { conversations } = request;
     conversations?.forEach((name, at) => checkedName(`conversations[${at}]`, name));
-    if (conversations !== undefined || verbs.includes("post")) this.#hubs?.requireUpgraded(NARROW_TOKEN);
+    if (conversations !== undefined || verbs.includes("post")) this.#hubs?.require("narrowTokens");
     const { id, token, expiresAt } = await this.#personTokens.issue(person, verbs, request);
     this.audit.record(admission, { target: { token: id, verbs, conversations, expiresAt } });
     return { token, expiresAt };

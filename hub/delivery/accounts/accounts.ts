@@ -118,7 +118,7 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
     checkHeaders(given.headers ?? {});
     const common = undeclared(connector, given);
     checkWords(common);
-    if (common.optOutWords !== undefined) this.#options.hubs.requireUpgraded("optOutWords");
+    if (common.optOutWords !== undefined) this.#options.hubs.require("optOutWords");
     const { renewed } = before ?? {};
     const isSame = (field: string): boolean => isDeepStrictEqual(given[field], before?.given[field]);
     return { given, ...(renewed && Object.keys(renewed).every(isSame) && { renewed }) };

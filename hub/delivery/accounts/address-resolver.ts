@@ -321,7 +321,7 @@ export class AddressResolver {
     if (isSame(old ?? before, periods) || (old === undefined && isOnlyName)) return true;
     // An older hub that owns the partition would reject this call, and thus the channel's event. Only the alias rows
     // are updated in that case.
-    if (!hubs.owns(hubs.partitionOf(pseudonym)) && hubs.ownership.olderHubs("0.4.0").length > 0) return true;
+    if (!hubs.owns(hubs.partitionOf(pseudonym)) && !hubs.supports("addressPeriods")) return true;
     return this.#savePeriods(pseudonym, { id: key.id, old, periods });
   }
 

@@ -76,8 +76,8 @@ export class Traces implements Dependents {
     const { addresses, extent, otherwise, measuredMs, hasIds } = removed;
     if (personId !== undefined) {
       await this.#dropTasks(engine.pseudonymOf(name), personId);
-      // The retention removes nobody who has a waiting message, and a hub of 0.2.0 has no parked ones.
-      if (!isExpired && engine.hubs.ownership.olderHubs().length === 0)
+      // The retention removes nobody who has a waiting message.
+      if (!isExpired && engine.hubs.supports("parkedMessages"))
         await this.#dropParked(engine.pseudonymOf(name), personId);
       await Promise.all([this.#removeFailed(personId), this.#parts.shared.remove(personId)]);
     }

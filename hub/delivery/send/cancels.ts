@@ -69,7 +69,7 @@ export class Cancels {
   /** @throws ConcordError `CONCORD_CONDITION_FAILED` if it is too late */
   async cancel(name: string, { id, account }: Target): Promise<Message> {
     const { engine } = this.#context;
-    engine.hubs.requireUpgraded("cancel");
+    engine.hubs.require("cancel");
     return this.#cancel(engine.pseudonymOf(name), { id: checkedName("id", id), account });
   }
 }

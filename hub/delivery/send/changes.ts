@@ -83,14 +83,14 @@ export class Changes {
       throw invalidArgument("patch.onChannel needs a text that is not empty. To remove the message, delete it");
     if ((patch.status ?? patch.attach) !== undefined)
       throw invalidArgument("patch.onChannel changes only the text of a sent message. Leave out status and attach");
-    engine.hubs.requireUpgraded("onChannel");
+    engine.hubs.require("onChannel");
     return this.#edit(engine.pseudonymOf(name), { id: checkedName("id", id), account, caller, patch });
   }
 
   /** Deletes a message from the history, and then from its channel. */
   async delete(name: string, { id, account }: Target): Promise<void> {
     const { engine } = this.#context;
-    engine.hubs.requireUpgraded("onChannel");
+    engine.hubs.require("onChannel");
     await this.#delete(engine.pseudonymOf(name), { id: checkedName("id", id), account });
   }
 

@@ -1,6 +1,7 @@
 import { isoTime } from "../../../common/text/iso-time.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
+import { featuresOfSend } from "../../cluster/features.ts";
 import {
   type Appended,
   appendMessages,
@@ -269,20 +270,13 @@ export function recipientOf({ accounts }: Context, what: string, request: Typing
 }
 
 function checkedRequest(context: Context, what: string, given: unknown, at: number): Checked {
-  const { recipientName, ...request } = checkedFields(what, SendRequest, given);
+  const fieldsGiven = checkedFields(what, SendRequest, given);
+  const { recipientName, ...request } = fieldsGiven;
   const { account, to, ttlSeconds = DELIVERY_LIMITS.ttlSeconds, bulk, choices: buttons, ...fields } = request;
   const choices = buttons?.map((choice, index) => withId(`${what}.choices[${index}]`, choice));
   const { text = "", files, location, template, reaction, replyTo, native } = fields;
   const isOpen = request.status === "open";
-  const feature = newFeatureIn(request);
-  if (feature !== undefined) context.engine.hubs.requireUpgraded(`${what}.${feature}`);
-  if ((recipientName ?? request.transactional) !== undefined)
-    context.engine.hubs.requireUpgraded(
-      `${what}.${recipientName === undefined ? "transactional" : "recipientName"}`,
-      "0.4.0",
-    );
-  if (template?.buttons?.some(({ placeholder }) => placeholder !== undefined) === true)
-    context.engine.hubs.requireUpgraded(`${what}.template.buttons[].placeholder`, "0.4.0");
+  for (const feature of featuresOfSend(fieldsGiven)) context.engine.hubs.require(feature, what);
   if (recipientName !== undefined) checkedName(`${what}.recipientName`, recipientName);
   if (isOpen && (reaction ?? template) !== undefined)
     throw invalidArgument(`${what} is open, but a reaction or a template cannot grow. Leave out status`);
@@ -307,18 +301,6 @@ function checkedRequest(context: Context, what: string, given: unknown, at: numb
   const recipient = recipientOf(context, what, { account, to });
   const isInternational = recipient.account.connector.isInternational?.(String(to)) === true;
   return { what, at, input, ttlSeconds, isInternational, recipientName, ...recipient };
-}
-
-/** Names a field that a hub of 0.2.0 would ignore when it sends the message. */
-function newFeatureIn({ status, format, split, choices, template, sendAt, campaign }: SendRequest): string | undefined {
-  if (sendAt !== undefined) return "sendAt";
-  if (campaign !== undefined) return "campaign";
-  if (status !== undefined) return "status";
-  if (format !== undefined) return "format";
-  if (split === true) return "split";
-  if (choices?.some(({ url }) => url !== undefined) === true) return "choices[].url";
-  if (template?.header !== undefined) return "template.header";
-  return template?.buttons === undefined ? undefined : "template.buttons";
 }
 
 /** Defaults a link's id to its URL, because clients expect every choice of a message to have an id. */

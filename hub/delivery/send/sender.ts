@@ -101,7 +101,7 @@ export class Sender {
     if (isForShelf(message)) this.scheduler.consume(backlogs.of(item.pseudonym), item);
     else if (type === "accepted" || isOpen) {
       const [order, expiresMs] = [isOpen ? position : changed, Date.parse(expires ?? "")];
-      const isTracked = (this.#isUpgraded ??= engine.hubs.ownership.olderHubs().length === 0);
+      const isTracked = (this.#isUpgraded ??= engine.hubs.supports("trackedAttempts"));
       const task = { ...taskFor(queue, item), order, expiresMs, isBulk: bulk, isTracked };
       if (backlog?.feed.isReplaying === true) backlog.attempts.add(task);
       queues.add(task);

@@ -241,7 +241,7 @@ export class Turns implements PulledStep {
   /** Saves a worker's rules with its endpoint, for the times when no worker runs. The next request repeats a failed save. */
   #saveRules({ name, rules: saved }: Endpoint, terms: Terms): void {
     const given = TURN_RULES.filter((rule) => terms[rule] !== undefined);
-    if (given[0] !== undefined) this.#context.engine.hubs.requireUpgraded(given[0], "0.4.0");
+    for (const rule of given) this.#context.engine.hubs.require(rule);
     const rules = given.length === 0 ? undefined : Object.fromEntries(given.map((rule) => [rule, terms[rule]]));
     const [leases, nowMs] = [this.#of(name), performance.now()];
     const isDue = nowMs - (this.#savedMs.get(leases) ?? -Infinity) >= RULES_PAUSES * this.#context.times.retryMs;

@@ -108,9 +108,8 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
   protected rowOf(_: string, body: unknown, old: Row | undefined): Row {
     const request = checked("endpoint", EndpointRequest, normalized(EndpointRequest, body, { url: old?.url }));
     const { url, pull = false, types = [], conversations = [], timeoutSeconds, goneAfterPeople } = request;
-    if (pull || conversations.length > 0 || timeoutSeconds !== undefined)
-      this.#options.hubs.requireUpgraded("An endpoint with pull, conversations or timeoutSeconds");
-    if (types.some(isHandoverType)) this.#options.hubs.requireUpgraded("An endpoint for handovers", "0.4.0");
+    if (pull || conversations.length > 0 || timeoutSeconds !== undefined) this.#options.hubs.require("endpointOptions");
+    if (types.some(isHandoverType)) this.#options.hubs.require("handoverEvents");
     const common = {
       ...(types.length > 0 && { types: [...new Set(types)] }),
       ...(conversations.length > 0 && { conversations: [...new Set(conversations)] }),

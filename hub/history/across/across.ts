@@ -62,7 +62,7 @@ export class Across {
       untilMs: timeOf("until", until) ?? ALL_TIME.untilMs,
     };
     if (period.sinceMs > period.untilMs) throw invalidArgument("query.since is after query.until. Swap them");
-    this.#people.services.hubs.requireUpgraded("SQL across people");
+    this.#people.services.hubs.require("sqlAcrossPeople");
     // Whole days are loaded, so that a period such as the last week finds its table again a moment later.
     const sinceMs = DAY_MS * Math.floor(period.sinceMs / DAY_MS);
     const untilMs = DAY_MS * Math.ceil(period.untilMs / DAY_MS);
@@ -92,7 +92,7 @@ export class Across {
     format: SqlFormat,
     { signal, caller, partial = false }: Querying,
   ): Promise<Uint8Array> {
-    this.#people.services.hubs.requireUpgraded("SQL over linked histories");
+    this.#people.services.hubs.require("linkedSql");
     const source: JointSource = {
       cacheKey: JOINT + createHash("sha256").update(JSON.stringify(names.toSorted())).digest("hex"),
       view: { ...ALL_TIME, isAll: false },
@@ -112,7 +112,7 @@ export class Across {
   async exportPage(given: unknown, caller = "library"): Promise<Omit<ExportPage, "items"> & { items: string[] }> {
     const { people, partial } = checked("export", ExportRequest, given);
     people.forEach(({ name }, at) => checkedName(`export.people[${at}].name`, name));
-    this.#people.services.hubs.requireUpgraded("The export of all people");
+    this.#people.services.hubs.require("exportOfAll");
     await this.#exporters.enter(caller, 1);
     const missing: MissingPerson[] = [];
     const { lines, rest } = await this.#gatherer.page(people, missing).finally(() => this.#exporters.leave(caller, 1));

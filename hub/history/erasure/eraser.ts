@@ -178,7 +178,7 @@ export class Eraser {
    * registered, it returns `names` unchecked, because that hub cannot report damage.
    */
   #damageOf(pseudonym: string, names: readonly string[] = []): Promise<string[]> {
-    if (this.#people.services.hubs.ownership.olderHubs("0.4.0").length > 0) return Promise.resolve([...names]);
+    if (!this.#people.services.hubs.supports("damageReports")) return Promise.resolve([...names]);
     return this.#damageIn(pseudonym, names).catch((error: unknown) => {
       if (!isUnreadable(error)) throw error;
       return [""];

@@ -1,3 +1,4 @@
+import { featuresOfPersonPatch } from "../../cluster/features.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import type { AtOwner } from "../../cluster/hubs.ts";
@@ -140,9 +141,7 @@ export class PeopleDirectory {
   async update(pseudonym: string, given: unknown, name?: string): Promise<PersonInfo> {
     const patch = checkedPersonPatch(given);
     const { hubs } = this.#people.services;
-    hubs.requireUpgraded(patch.handledBy === undefined ? "Changing a person" : "handledBy");
-    // An older owner also ignores `reason`, but a handover without it is better than none.
-    for (const field of ["heldBy", "done", "seen", "create"]) if (field in patch) hubs.requireUpgraded(field, "0.4.0");
+    for (const feature of featuresOfPersonPatch(patch)) hubs.require(feature);
     await this.#update(pseudonym, patch.create === true ? { ...patch, name } : patch);
     return this.get(pseudonym);
   }
@@ -151,7 +150,7 @@ export class PeopleDirectory {
   async saveAlias(name: string, change: AliasChange): Promise<void> {
     const { hubs, keys } = this.#people.services;
     // An older owner would reject this, and with it the channel's event.
-    if (hubs.ownership.olderHubs().length === 0) await this.#saveAlias(keys.pseudonymOf(name), change);
+    if (hubs.supports("listedAliases")) await this.#saveAlias(keys.pseudonymOf(name), change);
   }
 
   /** Loads and updates this hub's rosters, and builds the entries that are missing. */
@@ -176,9 +175,8 @@ export class PeopleDirectory {
     missing: MissingPerson[],
   ): Promise<Found["places"]> {
     const { hubs } = this.#people.services;
-    hubs.requireUpgraded("Searching, filtering and sorting people");
-    if ((query.handledBy ?? query.heldBy) !== undefined)
-      hubs.requireUpgraded("Listing people with handledBy or heldBy", "0.4.0");
+    hubs.require("peopleSearch");
+    if ((query.handledBy ?? query.heldBy) !== undefined) hubs.require("handlingFilters");
     const numbers = Array.from({ length: hubs.ownership.partitions }, (_, number) => number);
     const places: Found["places"] = [];
     // Only this hub knows the caller's permissions, so it requests more until it has enough permitted people.

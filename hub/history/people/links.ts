@@ -174,7 +174,7 @@ export class Links {
 
   async #pair(name: string, other: string): Promise<[Entry, Entry]> {
     if (name === other) throw invalidArgument("Both names stand for the same history. Name another one");
-    this.#people.services.hubs.requireUpgraded("A link");
+    this.#people.services.hubs.require("links");
     const require = async (each: string, which: string): Promise<Entry> => {
       const entry = await this.#read(this.#pseudonymOf(each), undefined);
       if (entry !== undefined) return entry;
