@@ -18,6 +18,11 @@ export class Release {
     return folders.map(({ name }) => new Release(name));
   }
 
+  /** Returns the release from which users upgrade to the current version. */
+  static last(): Release {
+    return Release.all().reduce((a, b) => (a.version.localeCompare(b.version, "en", { numeric: true }) > 0 ? a : b));
+  }
+
   /** The newest machine version that the release runs. */
   get machineVersion(): number {
     return (this.json("release.json") as { readonly machineVersion?: number }).machineVersion ?? 1;
