@@ -1,6 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { expect, test } from "vitest";
+import { VERSION } from "../../common/package.ts";
 import { BUILT_IN } from "./index.ts";
 import { loadConnectors } from "./load.ts";
 import { temporaryFolder } from "../../test/support/folder.ts";
@@ -40,6 +41,7 @@ test("members that a connector has for itself are hidden from the hub, but not f
   ]);
   expect(visible(await load(`${own}, writtenFor: "0.2.0"`))).toEqual(["send"]);
   expect(visible(await load(`${own}, writtenFor: "0.4.0"`))).toContain("isStable");
+  expect(visible(await load(`${own}, writtenFor: "${VERSION.replace(/\d+(-.*)?$/, "0")}"`))).toContain("isStable");
 });
 
 test.each([join(folder, "missing.js"), folder])("reports a path that is not a file", async (path) => {
