@@ -1,15 +1,14 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
-import { Load } from "../hub/chaos/delivery/load.ts";
 import type { HubProcess } from "../hub/chaos/deployment/hub-process.ts";
 import { Deployment } from "../hub/chaos/deployment/deployment.ts";
-import { Run } from "../hub/chaos/driver.ts";
 import { EXECUTABLE } from "../support/child.ts";
 import { temporaryFolder } from "../support/folder.ts";
 import { formatsIn } from "../support/hub/file-formats.ts";
 import { hasKafka } from "../support/kafka.ts";
 import { until } from "../support/wait.ts";
+import { SETUPS, startUnderLoad, upgradeHubs } from "./hub-upgrade.ts";
 import { checkOut } from "./released/checkout.ts";
 import { SLOW } from "./released/program.ts";
 import { Release } from "./released/release.ts";
@@ -31,44 +30,20 @@ async function expectRejected(hub: HubProcess, log: string): Promise<void> {
   expect(readFileSync(log, "utf8")).toContain(REJECTION);
 }
 
-const SETUPS = [
-  { name: "Concord", history: "folder", journal: "concord" },
-  { name: "Kafka", history: "bucket", journal: "kafka" },
-] as const;
+/** `rolling-upgrade.test.ts` has the last release with the first setup. */
+const UPGRADES = Release.all()
+  .filter((release) => release.has("hub") && release.version !== "0.2.0")
+  .flatMap((release) => SETUPS.map((setup) => ({ release, setup })))
+  .filter(({ release, setup }) => release.version !== Release.last().version || setup !== SETUPS[0]);
 
-/** Starts three hubs of a release, with clients that keep writing. */
-async function startUnderLoad(parts: AsyncDisposableStack, command: string, setup: (typeof SETUPS)[number]) {
-  const directory = temporaryFolder({ onDisk: true });
-  const deployment = { flags: ["--flush-after=1s", "--partitions=6"], history: setup.history, command };
-  const run = parts.use(await Run.start(deployment, { seed: 1, rate: 15, journal: setup.journal, directory }));
-  const load = await Load.open(run);
-  const progress = async (): Promise<void> => {
-    const goal = load.confirmedWrites + 20;
-    await until(() => load.confirmedWrites >= goal, SLOW);
-  };
-  const install = async (hub: HubProcess, next: string): Promise<void> => {
-    await run.stop(hub, "SIGTERM");
-    hub.command = next;
-    await hub.start();
-    await progress();
-  };
-  run.clients.isPatient = true;
-  return { directory, run, load, progress, install };
-}
-
-test.for(SETUPS)("0.3.0: upgrade and rollback under load: $name", { timeout: TIMEOUT_MS }, async (setup, t) => {
-  t.skip(setup.journal === "kafka" && !hasKafka());
-  const previous = join(checkOut(new Release("0.3.0")), "node/cli/concord.js");
-  await using parts = new AsyncDisposableStack();
-  const { run, load, progress, install } = await startUnderLoad(parts, previous, setup);
-  await load.period("Upgrade", async () => {
-    await progress();
-    for (const command of [EXECUTABLE, previous]) for (const hub of run.hubs) await install(hub, command);
-  });
-  await load.finish({ periods: {} });
-  expect(run.findings.violations).toEqual([]);
-  await t.annotate(`${load.confirmedWrites} confirmed writes, 0 violations, ${JSON.stringify(run.findings.figures)}`);
-});
+test.for(UPGRADES)(
+  "$release.version: upgrade and rollback under load: $setup.name",
+  { timeout: TIMEOUT_MS },
+  async ({ release, setup }, t) => {
+    t.skip(setup.journal === "kafka" && !hasKafka());
+    await t.annotate(await upgradeHubs(release, setup));
+  },
+);
 
 test.for(SETUPS)(
   "0.2.0: upgrade, rollback and conversion under load: $name",

@@ -10,13 +10,13 @@ import { until } from "../support/wait.ts";
 import { bootstrap, type Host, hosts, listOf, newHost, LONG_TIMEOUT, today } from "./hosts.ts";
 import { ReleasedProgram, SLOW } from "./released/program.ts";
 import { Release } from "./released/release.ts";
-import { credentialsOf, type Put, Writers } from "./writers.ts";
+import { applications, createUsers, install, TRANSPORTS, upgradeStore, upgradeWithRollback } from "./store-upgrade.ts";
+import { Writers } from "./writers.ts";
 
 // The current program in one cluster with each real release. `old` runs machine version 1, and `previous` version 2.
 
 const directory = temporaryFolder({ onDisk: true });
 const TIMEOUT_MS = 600_000;
-const TRANSPORTS = ["session", "rest"] as const;
 const old = new ReleasedProgram(new Release("0.1.0"));
 const previous = new ReleasedProgram(new Release("0.1.0+fb79ad9"));
 
@@ -29,45 +29,6 @@ async function expectNoDowngrade(host: Host): Promise<void> {
   expect(status).not.toBe(0);
   expect(out + err).toContain("has format version 2");
   expect(host.contents()).toEqual(before);
-}
-
-/** Starts applications that write until they are disposed of: one for each transport and initial member. */
-async function applications(writers: Writers, open: typeof connect, token?: string): Promise<AsyncDisposableStack> {
-  await using stack = new AsyncDisposableStack();
-  const urls = hosts.map(({ url }) => url);
-  const puts: Put[] = [];
-  for (const transport of TRANSPORTS) {
-    for (const first of urls) {
-      const endpoints = [first, ...urls.filter((url) => url !== first)];
-      const store = stack.use(await open({ endpoints, transport, ...credentialsOf(token), ...LONG_TIMEOUT }));
-      puts.push((key, value) => store.put(key, value));
-    }
-  }
-  stack.use(writers.start(puts));
-  return stack.move();
-}
-
-async function install(program: ReleasedProgram, on: readonly Host[], writers: Writers): Promise<void> {
-  for (const host of on) {
-    await host.run(program);
-    await writers.progress();
-  }
-}
-
-async function upgradeWithRollback(
-  release: ReleasedProgram,
-  all: readonly Host[],
-  writers: Writers,
-  token?: string,
-): Promise<void> {
-  await install(today, all, writers);
-  // These writes make each member write a checkpoint, which the old release must then read.
-  await using store = await connect({ endpoints: all.map(({ url }) => url), ...credentialsOf(token), ...LONG_TIMEOUT });
-  for (let count = 0; count < 40; count += 1) await store.put(`large/${count}`, randomBytes(1_000_000));
-  await writers.endPhase("upgrade");
-
-  await install(release, all, writers);
-  await writers.endPhase("rollback");
 }
 
 async function upgradeAndRaise(all: readonly [Host, Host, Host], writers: Writers): Promise<void> {
@@ -88,16 +49,6 @@ async function upgradeAndRaise(all: readonly [Host, Host, Host], writers: Writer
     await install(today, [host], writers);
   }
   await writers.endPhase("raise, rollback rejected");
-}
-
-/** @returns the tokens of root and of the applications */
-async function createUsers(host: Host): Promise<{ readonly root: string; readonly token: string }> {
-  await host.succeeds("user add root --no-password --roles root");
-  const root = await host.succeeds("token create root");
-  await host.succeeds("role add load");
-  await host.succeeds(`role grant-permission load read,write ${Writers.PREFIX} --prefix`);
-  await host.succeeds("user add app --no-password --roles load");
-  return { root, token: await host.succeeds("token create app") };
 }
 
 /** A client of the old release cannot send a token, so it must at least learn why it is rejected. */
@@ -143,36 +94,10 @@ test("no write fails or is lost while upgrading from 088451d and enabling auth",
   await writers.expectIntact(all, clusterId, root);
 });
 
-const WITH_AUTH = Release.all()
-  .filter(({ machineVersion }) => machineVersion >= 2)
-  .map(({ version }) => version);
+/** `rolling-upgrade.test.ts` has the last release. */
+const WITH_AUTH = Release.all().filter((each) => each.machineVersion >= 2 && each.version !== Release.last().version);
 
-test.each(WITH_AUTH)("no write fails or is lost in an upgrade from %s", { timeout: TIMEOUT_MS }, async (version) => {
-  const release = new ReleasedProgram(new Release(version));
-  const client = await release.client();
-  const all = await bootstrap(release, release, release);
-  const [a, b, c] = all;
-  const { clusterId } = await a.status();
-  const { root, token } = await createUsers(a);
-  await a.succeeds("auth enable --yes");
-  const writers = new Writers();
-  await using stack = new AsyncDisposableStack();
-  for (const open of [client.connect, connect]) stack.use(await applications(writers, open, token));
-  await writers.endPhase("previous release");
-  await upgradeWithRollback(release, all, writers, root);
-
-  await install(today, [a, b], writers);
-  await using admin = new AdminClient(a.url, { ...credentialsOf(root), ...LONG_TIMEOUT });
-  for (const leader of [b, c, a]) {
-    await admin.transfer(leader.name);
-    await writers.progress();
-  }
-  await writers.endPhase("mixed versions, each member leads");
-  await install(today, [c], writers);
-  await stack.disposeAsync();
-  await writers.endPhase("second upgrade");
-  await writers.expectIntact(all, clusterId, root);
-});
+test.each(WITH_AUTH)("no write fails or is lost in an upgrade from $version", { timeout: TIMEOUT_MS }, upgradeStore);
 
 test(
   "members of fb79ad9 agree with a leader that limits the history of a tenant",

@@ -44,8 +44,8 @@ function parse(report: string): ReadonlyMap<string, Entry> {
 
 /** Returns whether the entry has the object, variant, array or stream that contains this path. */
 function hasParent(entry: Entry, path: string): boolean {
-  const { 1: tag, 2: variant, 3: step = "", index } = LAST_STEP.exec(path) ?? { index: 0 };
-  const parent = path.slice(0, index);
+  const [, tag, variant, step = ""] = LAST_STEP.exec(path) ?? [];
+  const parent = path.replace(LAST_STEP, "");
   const [at, kind] = tag === undefined ? [parent, CONTAINERS[step.charAt(0)]] : [`${parent}.${tag}`, `"${variant}"`];
   return entry.get(at)?.kinds.includes(kind ?? "") === true;
 }

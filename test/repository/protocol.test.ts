@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import type { Feature } from "../../../hub/cluster/features.ts";
-import { protocolChanges } from "../../compat/released/protocol.ts";
-import { Release } from "../../compat/released/release.ts";
+import type { Feature } from "../../hub/cluster/features.ts";
+import { protocolChanges } from "../compat/released/protocol.ts";
+import { Release } from "../compat/released/release.ts";
 
-// `test/repository/generated.test.ts` checks that the report matches the source.
-const CURRENT = readFileSync(new URL("../../../hub/cluster/protocol.txt", import.meta.url), "utf8");
+// `generated.test.ts` checks that the report matches the source.
+const CURRENT = readFileSync(new URL("../../hub/cluster/protocol.txt", import.meta.url), "utf8");
 const RELEASES = Release.all().filter((release) => release.has("hub/protocol.txt"));
 
 /**

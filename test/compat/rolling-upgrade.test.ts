@@ -1,0 +1,19 @@
+import { onTestFinished, test } from "vitest";
+import { hosts } from "./hosts.ts";
+import { SETUPS, upgradeHubs } from "./hub-upgrade.ts";
+import { Release } from "./released/release.ts";
+import { upgradeStore } from "./store-upgrade.ts";
+
+// CI runs this file for each commit. The other upgrade tests cover the earlier releases and Kafka.
+
+const TIMEOUT_MS = 900_000;
+const last = Release.last();
+
+test(`members upgrade from ${last.version} and roll back without a failed write`, { timeout: TIMEOUT_MS }, async () => {
+  onTestFinished(async () => void (await Promise.all(hosts.splice(0).map((host) => host.stop("SIGKILL")))));
+  await upgradeStore(last);
+});
+
+test(`hubs upgrade from ${last.version} and roll back without a lost message`, { timeout: TIMEOUT_MS }, async () => {
+  console.log(await upgradeHubs(last, SETUPS[0]));
+});
