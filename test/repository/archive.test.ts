@@ -113,7 +113,7 @@ describe.skipIf(THIS_PLATFORM?.os !== "linux")("the archive, read-only and in a 
   test.each([
     [THIS_PLATFORM?.uname, "Darwin arm64", /^This Concord archive is for Darwin arm64, but this system is Linux .*\n$/],
     [THIS_PLATFORM?.loader, "/lib/absent.so", /^This Concord archive needs glibc, .*\n$/],
-  ])("says in one sentence that the system lacks %s", async (own = "", other, message) => {
+  ])("says in one sentence that it is for another system than one with %s", async (own = "", other, message) => {
     const script = readFileSync(join(root, "bin/concord"), "utf8").replaceAll(own, other);
     const exit = await start("/bin/sh", ["-c", script]).exited;
     expect(exit).toMatchObject({ status: 69, out: "", err: expect.stringMatching(message) });
