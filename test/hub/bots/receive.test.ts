@@ -1,6 +1,7 @@
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { describe, expect, test, vi } from "vitest";
 import { connect } from "../../../hub/client/index.ts";
+import { SLOWLY } from "../../support/hub/clock.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
 import { gate, Shop, startBot } from "./shop.ts";
 
@@ -127,11 +128,12 @@ describe("a worker that dies", () => {
 test("a slow handler keeps its turn beyond the lease, and the person sees typing", async () => {
   const shop = await Shop.open();
   const [telegram, done] = [await shop.telegram(), gate()];
-  const bot = await shop.bot((turn) => done.promise.then(() => turn.reply("Done")), { leaseMs: 1000 });
+  // The lease runs in real time, and ends if this process stalls for two thirds of it.
+  const bot = await shop.bot((turn) => done.promise.then(() => turn.reply("Done")), { leaseMs: 4000 });
   telegram.say("7", "Hi");
   await expect.poll(() => telegram.calls("sendChatAction")).not.toHaveLength(0);
   const extend = vi.spyOn(bot.hub, "extend");
-  await expect.poll(() => extend.mock.settledResults.length).toBeGreaterThan(4);
+  await expect.poll(() => extend.mock.settledResults.length, SLOWLY).toBeGreaterThan(4);
   done.resolve(undefined);
   await expect.poll(() => telegram.texts("7")).toEqual(["Done"]);
   expect(bot.turns).toHaveLength(1);

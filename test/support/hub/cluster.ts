@@ -59,7 +59,9 @@ export class HubCluster {
       owns: (person: string) => engine.hubs.owns(engine.hubs.partitionOf(engine.pseudonymOf(person))),
       /** Returns a name whose person this hub owns. */
       own(prefix = "", form = (name: string) => name): string {
-        for (let number = 0; ; number++) if (hub.owns(form(`${prefix}${number}`))) return `${prefix}${number}`;
+        for (let number = 0; number < 1000; number++)
+          if (hub.owns(form(`${prefix}${number}`))) return `${prefix}${number}`;
+        throw new Error("The hub owns no partition. It may have lost its lease while this process was stalled");
       },
       /** Ends the hub's lease, and keeps it from getting partitions again. */
       expire: async () => {
