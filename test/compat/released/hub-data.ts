@@ -15,6 +15,8 @@ export interface HubSecrets {
   readonly person: string;
   /** A token with which Ann may only read and post in the conversation `ai`. Releases before 0.3.0 have none. */
   readonly narrow: string;
+  /** The token of an agent who has signed in. Releases before 0.4.0 have none. */
+  readonly agent: string;
   /** When the recording ended. Tests set their clock to it, so that nothing has expired. */
   readonly timeMs: number;
 }
@@ -46,9 +48,12 @@ const SETUP: readonly HubRequest[] = [
   }),
   json("PUT", "/v1/endpoints/bot", { pull: true, conversations: ["support"] }),
   json("PUT", "/v1/endpoints/broken-bot", { pull: true, conversations: ["complaints"] }),
+  json("PUT", "/v1/endpoints/desk", { url: `${SERVICE_URL}/handovers`, secret: SECRET, types: ["person.handover"] }),
   json("PUT", "/v1/accounts/support", { type: "sandbox" }),
   json("PUT", "/v1/accounts/complaints", { type: "sandbox" }),
 ];
+
+export const NOTICE = { text: "Shipped", transactional: true, recipientName: "Bo Example" };
 
 /** Scheduled messages are due this long after the recording. */
 export const SCHEDULED_MS = 3_600_000;
@@ -91,6 +96,16 @@ const directoryWrites = (round: number): readonly HubRequest[] => [
   remove(`${ANN}/links/bob`),
 ];
 
+/** Leaves a person whom an agent holds, one who is done, and one with a name from the sender. */
+const handoverWrites = (round: number): readonly HubRequest[] => [
+  say("promo", `held-${round}`, "A human, please"),
+  json("PATCH", `/v1/people/sandbox:held-${round}`, { handledBy: "human", heldBy: "kim", reason: "requested" }),
+  say("promo", `done-${round}`, "Thanks"),
+  json("PATCH", `/v1/people/sandbox:done-${round}`, { done: true }),
+  post("/v1/messages", { account: "promo", to: "buyer", id: `notice-${round}`, ...NOTICE }),
+  { ...get(`/v1/people/sandbox:buyer/messages/notice-${round}`), until: '"status":"read"' },
+];
+
 /** The first round ends in Parquet files. The second changes some of those messages, and stays in the journal. */
 export function hubWrites(round: 1 | 2): readonly HubRequest[] {
   const [group, erased] = ["/v1/people/group:hikers", `/v1/people/erased-${round}`];
@@ -119,6 +134,7 @@ export function hubWrites(round: 1 | 2): readonly HubRequest[] {
     ...campaignWrites(round),
     ...turnWrites(round),
     ...directoryWrites(round),
+    ...handoverWrites(round),
   ];
 }
 
@@ -133,6 +149,9 @@ export function hubQuestions(round: 1 | 2, files: readonly string[], tokens: Omi
     ...["people", "accounts", "accounts/sandbox/failed", "endpoints"].map((path) => get(`/v1/${path}`)),
     ...[ANN, `${ANN}/messages?linked=true&limit=3`, "/v1/people/sandbox:later/messages"].map((path) => get(path)),
     ...["optedOut=true", "waiting=true", "search=ann+exam"].map((query) => get(`/v1/people?${query}&sort=active`)),
+    ...["/v1/me", "/v1/people?heldBy=kim", "/v1/people/sandbox:buyer/messages", "/v1/accounts/promo"].map((path) =>
+      get(path, bearer(tokens.agent)),
+    ),
     ...["campaigns", `campaigns/sale-${round}/failed`, "endpoints/broken-bot/failed"].map((path) => get(`/v1/${path}`)),
     ...["/v1/me", `${ANN}/messages?conversation=ai`, `${ANN}/messages/edited-1`].map((path) =>
       get(path, bearer(tokens.narrow)),

@@ -1,7 +1,7 @@
 import { bearer } from "./access.ts";
 import { get, json, post, remove } from "./http-requests.ts";
 import type { HubRequest } from "./hub-client.ts";
-import { ANN, nextTurn, say, upload } from "./hub-data.ts";
+import { ANN, nextTurn, NOTICE, say, upload } from "./hub-data.ts";
 import { SECRET, SERVICE_URL } from "./hub-service.ts";
 
 // The requests that are recorded with a new hub. A placeholder such as `<fi>` stands for the last such value.
@@ -141,6 +141,24 @@ const TURNS: readonly HubRequest[] = [
   ...[get("/v1/endpoints/bot/failed"), nextTurn("bot", { waitMs: 0 })],
 ];
 
+const UMA = "/v1/people/sandbox:uma";
+
+const HANDOVERS: readonly HubRequest[] = [
+  json("PUT", "/v1/endpoints/desk", { url: `${SERVICE_URL}/handovers`, types: ["person.handover", "person.handback"] }),
+  json("PUT", "/v1/accounts/help", { type: "sandbox" }),
+  json("PUT", "/v1/endpoints/careful", { pull: true, conversations: ["help"] }),
+  say("help", "uma", "Where is my refund?"),
+  nextTurn("careful", { leaseMs: 120_000, groups: "addressed", loopLimit: 10, handOver: true, fallbackText: "Sorry" }),
+  post("/v1/endpoints/careful/fail", { lease, problem: "The request was rejected", final: true }),
+  { ...get(`${UMA}/messages?partial=true`), until: '"status":"read"' },
+  { ...get(UMA), until: '"handoverReason":"failed"' },
+  json("PATCH", UMA, { handledBy: "human", heldBy: "kim" }),
+  ...[get("/v1/people?heldBy=kim"), json("PATCH", UMA, { done: true })],
+  json("PATCH", "/v1/people/web:18", { create: true, displayName: "New visitor" }),
+  post("/v1/messages/check", { messages: [{ account: "promo", to: "uma", ...NOTICE }, offer("lee")] }),
+  post("/v1/sign-in", { name: "nobody", password: "correct horse battery" }),
+];
+
 const call = (method: string, ...messages: readonly object[]) => ({ service: "concord.hub.v1.Hub", method, messages });
 const person = "eve";
 
@@ -196,6 +214,7 @@ export const HUB_REQUESTS: readonly HubRequest[] = [
   ...CAMPAIGNS,
   ...CHANGES,
   ...TURNS,
+  ...HANDOVERS,
   ...GRPC,
   ...COMMANDS,
 ];

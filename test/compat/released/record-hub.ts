@@ -59,7 +59,13 @@ async function createTokens(program: ReleasedProgram, hub: HubProgram): Promise<
     return ((await sendHttp(url, request)).body as { readonly token: string }).token;
   };
   const narrow = await issue({ verbs: ["read", "post"], conversations: ["ai"] });
-  return { root, user, person: await issue({}), narrow };
+  const signIn = { name: "kim", password: "correct horse battery" };
+  const added = await program.concord(["hub", "agent", "add", "kim", `--data-dir=${dataDir}`], {
+    stdin: signIn.password,
+  });
+  if (added.status !== 0) throw new Error(added.err);
+  const agent = ((await sendHttp(url, post("/v1/sign-in", signIn))).body as { readonly token: string }).token;
+  return { root, user, person: await issue({}), narrow, agent };
 }
 
 /** Records a data directory after a graceful stop and after a later kill, a backup and an export. */

@@ -1,4 +1,4 @@
-# A configuration file of 0.3.0, with every setting that needs neither a certificate nor `join`. It stays as it is.
+# A configuration file of 0.4.0, with every setting that needs neither a certificate nor `join`. It stays as it is.
 name: n1
 data-dir: /tmp/concord-released
 start-mode: static

@@ -1,4 +1,4 @@
-# Objects as people wrote them for 0.3.0, which added no kinds or fields. They stay as they are.
+# Objects as people wrote them for 0.4.0. They stay as they are.
 apiVersion: concord.io/v1alpha1
 kind: ConcordCluster
 metadata:
@@ -438,3 +438,20 @@ spec:
     - { range: { start: shop/a, end: shop/b }, access: [Read] }
   serviceAccounts: [web]
   token: { enabled: true, rotationPeriodSeconds: 86400, overlapSeconds: 3600 }
+---
+apiVersion: concord.io/v1alpha1
+kind: ConcordCluster
+metadata:
+  name: adopting
+spec:
+  replicas: 1
+  commonLabels:
+    team: payments
+  storage:
+    retentionPolicy:
+      whenRecreated: Adopt
+  backupPods:
+    annotations:
+      sidecar.istio.io/inject: "false"
+    nodeSelector:
+      pool: batch

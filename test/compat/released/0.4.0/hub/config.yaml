@@ -1,4 +1,4 @@
-# A configuration file of 0.3.0, with an account of each channel. It stays as it is.
+# A configuration file of 0.4.0, with an account of each channel. It stays as it is.
 accounts:
   bot:
     type: telegram
@@ -24,5 +24,6 @@ endpoints:
     types: [message.failed]
     conversations: [sandbox]
     timeoutSeconds: 20
+    goneAfterPeople: 5
     secret: { file: secret.txt }
   pager-bot: { pull: true, conversations: [pagers] }

@@ -1,6 +1,9 @@
-// A connector written for 0.3.0. It stays as it is.
+// A connector written for 0.4.0. It stays as it is.
 export default {
   name: "pager",
+  writtenFor: "0.4.0",
+  isStable: () => true,
+  ignoresMetadata: true,
   settings: { type: "object", required: ["key"], properties: { key: { type: "string", writeOnly: true } } },
   limits: { perSecond: 10, perSecondInConversation: 1, burstInConversation: 3 },
   typingMs: 10_000,
