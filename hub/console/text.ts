@@ -60,10 +60,10 @@ const HANDOVERS = {
 };
 
 /** Tells who answers a person, and why they were handed over. */
-export function holderOf({ handledBy, heldBy, handoverReason: reason }: PersonInfo, me?: string): string {
+export function handlingOf({ handledBy, heldBy, handoverReason: reason }: PersonInfo, me?: string): string {
   if (handledBy !== "human") return "No bot has answered";
-  const holder = heldBy === undefined ? "Unassigned" : `Held by ${heldBy === me ? "you" : readable(heldBy)}`;
-  return `${holder} · ${reason === undefined ? "Bots are silent" : HANDOVERS[reason]}`;
+  const assignee = heldBy === undefined ? "Unassigned" : `Held by ${heldBy === me ? "you" : readable(heldBy)}`;
+  return `${assignee} · ${reason === undefined ? "Bots are silent" : HANDOVERS[reason]}`;
 }
 
 export const chatLink = (person: string, conversation?: string): string =>

@@ -45,13 +45,13 @@ import type { Cancels } from "./send/cancels.ts";
 import type { Changes } from "./send/changes.ts";
 import { Sender } from "./send/sender.ts";
 import { SharedHistories } from "./erasure/shared-histories.ts";
-import { Survey } from "./restore/survey.ts";
-import { Traces } from "./erasure/traces.ts";
+import { RestoreScan } from "./restore/restore-scan.ts";
+import { DeliveryEraser } from "./erasure/delivery-eraser.ts";
 import { Turns } from "./turns/turns.ts";
 import { Webhooks } from "./webhooks/webhooks.ts";
 
 const PRUNE_MS = 3_600_000;
-const SURVEY_RETRY_CHECKPOINTS = 30;
+const SCAN_RETRY_CHECKPOINTS = 30;
 
 export interface DeliveryOptions extends ProxyOptions {
   readonly engine: Engine;
@@ -92,8 +92,8 @@ export class Delivery {
   readonly #inbox: Inbox;
   readonly #downloads: Downloads;
   readonly #shared: SharedHistories;
-  readonly #survey: Survey;
-  readonly #traces: Traces;
+  readonly #restoreScan: RestoreScan;
+  readonly #eraser: DeliveryEraser;
   readonly #endpointQueues: (name: string) => Promise<Health>[];
   readonly #keepers = new DisposableStack();
   readonly #stopping = new AbortController();
@@ -117,7 +117,7 @@ export class Delivery {
     this.#paces = new Paces(context.engine.hubs);
     this.#outbox = new Outbox(context);
     this.forecasts = new Forecasts(context, this.#outbox);
-    this.#sender = new Sender(context, this.#paces, (pseudonym) => this.#survey.before(pseudonym));
+    this.#sender = new Sender(context, this.#paces, (pseudonym) => this.#restoreScan.before(pseudonym));
     this.changes = this.#sender.changes;
     this.cancels = this.#sender.cancels;
     this.campaigns = new Campaigns(context, (id) => this.#sender.campaignChanged(id));
@@ -127,7 +127,7 @@ export class Delivery {
     this.names = new Names(context.engine, context.accounts, context.resolver);
     const shared = (this.#shared = new SharedHistories(context));
     const { ledger } = this.campaigns;
-    const survey = (this.#survey = new Survey(
+    const restoreScan = (this.#restoreScan = new RestoreScan(
       context,
       async (item, isFromBeforeRestore) => {
         if (isFromBeforeRestore && item.change.type === "accepted")
@@ -137,8 +137,8 @@ export class Delivery {
       (person) => ledger.findDeleted(person),
       this.#stopping.signal,
     ));
-    this.#traces = new Traces(context, {
-      survey,
+    this.#eraser = new DeliveryEraser(context, {
+      restoreScan,
       shared,
       forgetCounted: (...args) => ledger.forget(...args),
       deferredIn: (task) => this.#inbox.deferredIn(task),
@@ -279,7 +279,7 @@ export class Delivery {
     await backlogs.opened().catch((error: unknown) => {
       if (!isStoreFull(error)) throw error;
     });
-    engine.attach(this.#traces);
+    engine.attach(this.#eraser);
     this.#keepers.defer(() => engine.attach(undefined));
     const isOwn = ({ name }: { readonly name: string }): boolean => hubs.owns(hubs.partitionOfName(name));
     this.#background = Promise.all([
@@ -299,14 +299,14 @@ export class Delivery {
         await this.#logged("limit of waiting events", () => this.webhooks.sweep());
       }),
       this.#repeat(times.checkpointMs, async () => {
-        const problem = await this.#logged("search for stranded messages", () => this.#survey.run());
+        const problem = await this.#logged("search for stranded messages", () => this.#restoreScan.run());
         await this.#logged("review of restored campaigns", () => this.campaigns.reviewHeld());
         // Each attempt reads all histories again.
-        if (problem !== undefined) await this.#pause(SURVEY_RETRY_CHECKPOINTS * times.checkpointMs);
-        if (this.#traces.hasExpiredAliases) await this.#sweepAliases();
+        if (problem !== undefined) await this.#pause(SCAN_RETRY_CHECKPOINTS * times.checkpointMs);
+        if (this.#eraser.hasExpiredAliases) await this.#sweepAliases();
       }),
-      this.#repeat(SURVEY_RETRY_CHECKPOINTS * times.checkpointMs, async () => {
-        await this.#logged("search of repaired histories", () => this.#survey.readRepaired());
+      this.#repeat(SCAN_RETRY_CHECKPOINTS * times.checkpointMs, async () => {
+        await this.#logged("search of repaired histories", () => this.#restoreScan.readRepaired());
       }),
       this.#repeat(PRUNE_MS, async () => {
         await this.#sweepAliases();
@@ -351,7 +351,7 @@ export class Delivery {
   }
 
   #sweepAliases(): Promise<unknown> {
-    this.#traces.hasExpiredAliases = false;
+    this.#eraser.hasExpiredAliases = false;
     return this.#logged("cleanup of aliases", () => this.#context.resolver.aliases.sweep(this.#stopping.signal));
   }
 

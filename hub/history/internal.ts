@@ -4,7 +4,7 @@
 export { describeMessage, quoteOf } from "./client/describe.ts";
 export { entryOf } from "./client/transcript.ts";
 export type { Engine } from "./engine.ts";
-export type { Sighting } from "./erasure/repeats.ts";
+export type { EventIdentity } from "./erasure/repeats.ts";
 export { isNotFound, newAttachmentId } from "./storage/attachments.ts";
 export { changeIn, type Feed } from "./follow/feed.ts";
 export { handoverEvent, handoverType } from "./follow/follower.ts";

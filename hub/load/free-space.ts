@@ -5,7 +5,7 @@ export const FULL_BYTES = 64 * 1024;
 /** How long a failed or rejected write counts, unless a later one succeeds. */
 export const FAILURE_MS = 10_000;
 /** The fraction of the hub's reserved space that incoming channel events may use. */
-export const KEPT_FOR_CHANNELS = 0.25;
+export const CHANNEL_RESERVE_FRACTION = 0.25;
 /** An account's hooks and polls count as a caller whose name is this prefix followed by the account's name. */
 export const CHANNEL_CALLER = "hook ";
 
@@ -39,7 +39,7 @@ export class FreeSpace {
   }
 
   check(caller: string, bytes: number): void {
-    const free = this.free + (caller.startsWith(CHANNEL_CALLER) ? KEPT_FOR_CHANNELS * this.kept : 0);
+    const free = this.free + (caller.startsWith(CHANNEL_CALLER) ? CHANNEL_RESERVE_FRACTION * this.kept : 0);
     if (free - bytes >= Math.min(this.#margin, (this.#taken.get(caller) ?? 0) + bytes)) return;
     this.#rejectedMs = performance.now();
     throw new ConcordError(

@@ -1,7 +1,7 @@
 import { CONNECTION_BYTES, KEPT_DESCRIPTORS, KEPT_MEMORY_BYTES } from "../../hub/load/connections.ts";
 import { FIELDS_MAX, MEMORY_PER_PART_BYTES } from "../../hub/api/decoding.ts";
 import * as shares from "../../hub/api/shares.ts";
-import { KEPT_FOR_CHANNELS } from "../../hub/load/free-space.ts";
+import { CHANNEL_RESERVE_FRACTION } from "../../hub/load/free-space.ts";
 import { DISK, QUOTA } from "../../hub/load/space.ts";
 import { AMPLE_MEMORY_BYTES } from "../../hub/load/memory.ts";
 import { MEMORY_SHARE } from "../../hub/history/sql/memory-guard.ts";
@@ -84,7 +84,7 @@ export const SHARE_LIMIT_GROUPS: readonly LimitGroup[] = [
     introduction:
       "The hub keeps space for itself, so that reads, deletions, erasures and restarts always work. Just before that " +
       "space, each caller may write only as much as they leave for the others. " +
-      `Hooks and polls may use ${percent(KEPT_FOR_CHANNELS)} of what is kept. ` +
+      `Hooks and polls may use ${percent(CHANNEL_RESERVE_FRACTION)} of what is kept. ` +
       "See [a full disk](../hub/running.md#probes).",
     limits: [
       {

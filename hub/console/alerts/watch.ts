@@ -10,7 +10,7 @@ import { pause } from "../../../common/timers.ts";
 import type { Page, PersonInfo } from "../../history/model/schema.ts";
 import { call, request } from "../api.ts";
 import { REFRESH_MS } from "../lists.tsx";
-import { chatLink, holderOf, nameOf, prefixOf, summary } from "../text.ts";
+import { chatLink, handlingOf, nameOf, prefixOf, summary } from "../text.ts";
 import { needsOf } from "./needs.ts";
 import { type Alert, raise, withdraw } from "./raise.ts";
 
@@ -53,7 +53,7 @@ async function check(signal: AbortSignal): Promise<void> {
     if (needs === undefined) continue;
     const { name, last, lastActive = "", handledBy } = person;
     const key = needs.find((each) => known?.has(each) === false);
-    const body = `${holderOf(person)}\n${last ? prefixOf(last) + summary(last) : ""}`;
+    const body = `${handlingOf(person)}\n${last ? prefixOf(last) + summary(last) : ""}`;
     if (key !== undefined && (handledBy === "human" || lastActive >= horizon))
       alerts.push({ key, tag, title: nameOf(person), body, href: chatLink(name, last?.conversation) });
     for (const each of needs) keys.add(each);

@@ -19,7 +19,7 @@ const FILTERS = [
   ["all", "All"],
   ["waiting", "Waiting"],
 ] as const;
-const HOLDERS = [
+const ASSIGNEES = [
   ["", "Any holder"],
   ["mine", "Mine"],
   ["unassigned", "Unassigned"],
@@ -31,18 +31,19 @@ export function PeopleList({ current, me }: { current: string; me: string }): VN
   const [typed, setTyped] = useState("");
   const [search, setSearch] = useState("");
   const [filter, setFilter] = useState<"all" | "waiting">("all");
-  const [holder, setHolder] = useState<(typeof HOLDERS)[number][0]>("");
+  const [assignee, setAssignee] = useState<(typeof ASSIGNEES)[number][0]>("");
   useEffect(() => {
     const timer = setTimeout(() => setSearch(typed.trim()), TYPING_MS);
     return () => clearTimeout(timer);
   }, [typed]);
-  const held = holder === "" ? {} : { handledBy: "human", heldBy: { mine: me, unassigned: null, held: "" }[holder] };
+  const held =
+    assignee === "" ? {} : { handledBy: "human", heldBy: { mine: me, unassigned: null, held: "" }[assignee] };
   const query = { sort: "active", last: "true", search, waiting: filter === "waiting" ? "true" : undefined, ...held };
   const empty =
     search !== "" ? (
       <Empty title="Nobody found" children={<p>Try the beginning of a name, or a whole phone number.</p>} />
-    ) : filter === "waiting" || holder !== "" ? (
-      <Empty title={holder === "" ? "Nobody is waiting" : "Nobody matches this filter"} />
+    ) : filter === "waiting" || assignee !== "" ? (
+      <Empty title={assignee === "" ? "Nobody is waiting" : "Nobody matches this filter"} />
     ) : (
       <Empty title="No conversations">
         <p>People appear here when they write, if your token may read them.</p>
@@ -50,14 +51,14 @@ export function PeopleList({ current, me }: { current: string; me: string }): VN
       </Empty>
     );
   // People who have only had bulk messages come last, and have no conversation yet.
-  const endsAt = ({ lastActive }: PersonInfo): boolean => search + holder === "" && lastActive === undefined;
+  const endsAt = ({ lastActive }: PersonInfo): boolean => search + assignee === "" && lastActive === undefined;
   const denied = "This token cannot list people. Type a person's exact name or number above, and press Enter.";
   return (
     <section class="people" aria-label="People">
       <Form class="row wrap" onSubmit={() => open(typed)}>
         <Field label="Search" placeholder="Name or number" bare required value={typed} onInput={setTyped} />
         <Segments label="Show" value={filter} choices={FILTERS} onChange={setFilter} />
-        <Select label="Holder" value={holder} choices={HOLDERS} onChange={setHolder} />
+        <Select label="Holder" value={assignee} choices={ASSIGNEES} onChange={setAssignee} />
       </Form>
       <Paged<PersonInfo>
         key={JSON.stringify(query)}

@@ -14,7 +14,7 @@ import { call } from "../api.ts";
 import { useAuthor } from "../author.ts";
 import { Messages, useChat } from "../chat.tsx";
 import { Paged, REFRESH_MS } from "../lists.tsx";
-import { chatLink, holderOf, nameOf } from "../text.ts";
+import { chatLink, handlingOf, nameOf } from "../text.ts";
 import { audienceOf } from "./audience.ts";
 import { PersonDetails } from "./details.tsx";
 import { draftOf, pruneDrafts } from "./drafts.ts";
@@ -49,7 +49,7 @@ function Person({ name, me }: { name: string; me: string }): VNode {
     void saving
       .run(() => call("PATCH", "v1/people/-", { query, body }))
       .then((outcome) => {
-        // A takeover must also work during an upgrade, while older hubs cannot store the holder.
+        // A takeover must also work during an upgrade, while older hubs cannot store the agent.
         const isTooOld = outcome.state === "failed" && outcome.error.code === "CONCORD_MEMBERS_TOO_OLD";
         if (isTooOld && body.heldBy !== undefined) change({ handledBy: "human" });
         else loaded.reload();
@@ -70,7 +70,7 @@ function Person({ name, me }: { name: string; me: string }): VNode {
         <Avatar person={person ?? {}} />
         <div>
           <h2 class="line" ref={heading} tabIndex={-1} children={<bdi>{nameOf(person ?? { name })}</bdi>} />
-          {person && <p class="muted small">{isHuman ? holderOf(person, me) : "Bots may answer"}</p>}
+          {person && <p class="muted small">{isHuman ? handlingOf(person, me) : "Bots may answer"}</p>}
         </div>
         {person && (
           <div class="row actions">

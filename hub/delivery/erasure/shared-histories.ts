@@ -20,7 +20,7 @@ import type { Backlog, Changed } from "../queue/backlog.ts";
 import { editFailed, editWaiting } from "./events.ts";
 import { extentKeyOf, lastErasedIn, Mentions, type Wanted } from "./mentions.ts";
 import { readableBlocks } from "../restore/rows.ts";
-import { unsurveyed } from "../restore/survey.ts";
+import { unscanned } from "../restore/restore-scan.ts";
 
 const ACCOUNT = "account:";
 /** Only a message with one of these fields can name someone other than the owner of its history. */
@@ -103,7 +103,7 @@ export class SharedHistories {
     const [events, damaged, extent]: [string[], string[], Record<string, number>] = [[], [], {}];
     let total = 0;
     // Each of these may be a group chat that is not listed yet, so the search must be repeated after its repair.
-    for (const pseudonym of await unsurveyed(this.#context)) {
+    for (const pseudonym of await unscanned(this.#context)) {
       const key = await engine.keyOf(pseudonym).catch(ignore);
       if (key === undefined || !this.#mayName(key.name, wanted) || lastErasedIn(key, wanted) === 0) continue;
       damaged.push(pseudonym);
@@ -153,17 +153,17 @@ export class SharedHistories {
   }
 
   /** Returns the address of the person whose separate chat a history is. Its account may have been removed. */
-  #ownerOf(holder: string): string | undefined {
+  #ownerOf(history: string): string | undefined {
     const { accounts } = this.#context;
-    const channel = channelOf(holder);
+    const channel = channelOf(history);
     const name = channel.slice(0, -1);
     const connector = accounts.connectors.find((each) => each.name === name) ?? accounts.find(name)?.connector;
-    return connector?.ownerOf?.(holder.slice(channel.length));
+    return connector?.ownerOf?.(history.slice(channel.length));
   }
 
-  #mayName(holder: string, wanted: Wanted): boolean {
-    if (holder.startsWith(ACCOUNT)) return this.isOnChannel(holder.slice(ACCOUNT.length), wanted);
-    return channelOf(holder) === channelOf(wanted.name);
+  #mayName(history: string, wanted: Wanted): boolean {
+    if (history.startsWith(ACCOUNT)) return this.isOnChannel(history.slice(ACCOUNT.length), wanted);
+    return channelOf(history) === channelOf(wanted.name);
   }
 
   async #search(person: Person, wanted: Wanted): Promise<Searched> {

@@ -1,10 +1,10 @@
 import type { ChannelEvent } from "../../connectors/connector.ts";
-import type { Engine, PersonKey, Sighting } from "../../history/internal.ts";
+import type { Engine, PersonKey, EventIdentity } from "../../history/internal.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import { plainWords } from "../accounts/words.ts";
 import { timeOf } from "../storable.ts";
 
-export function sightingOf(account: string, event: ChannelEvent): Sighting {
+export function identityOf(account: string, event: ChannelEvent): EventIdentity {
   if (event.kind === "receipt" || event.kind === "moved") return {};
   const { kind, address, channelId, timeMs } = event;
   const { text = "", native } = event as { text?: string; native?: unknown };
@@ -29,7 +29,7 @@ export function isErasedRepeat(
   const { repeats } = erasures;
   // A repeated deletion restores no content, and may refer to a later message with the same id.
   if (repeats.isEmpty || (event.kind === "delete" && person.key !== undefined)) return false;
-  const seen = sightingOf(account.name, event);
+  const seen = identityOf(account.name, event);
   if (repeats.has(seen)) return true;
   // Without a digest, a late message looks the same as a repeat. Both were written before the erasure, which would have
   // removed them, so both are dropped. Only notices and opt-outs are kept, because they may withdraw consent.

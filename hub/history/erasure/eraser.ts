@@ -237,7 +237,9 @@ export class Eraser {
       // Members have a copy of each group message, so `lastMs` covers those messages even if the hub's clock is behind.
       [...names].map(([{ timeMs, removal }, name]) => ({ name, timeMs: Math.max(timeMs, removal.lastMs ?? 0) })),
     );
-    const holders = await mentions.holdersOf(batch.flatMap((each) => (each.isExpired ? [] : each.removal.pseudonym)));
+    const histories = await mentions.historiesNaming(
+      batch.flatMap((each) => (each.isExpired ? [] : each.removal.pseudonym)),
+    );
     let changed = 0;
     const done = [];
     for (const erasure of batch) {
@@ -250,12 +252,12 @@ export class Eraser {
       else this.#awaitingDelivery.add(erasure.removal.id);
     }
     if (done.length === batch.length) await this.#redaction.finish(mentionedIn);
-    await mapInParallel(done, ({ erasure, found }) => this.#complete(erasure, found, [...holders.keys()]));
+    await mapInParallel(done, ({ erasure, found }) => this.#complete(erasure, found, [...histories.keys()]));
     return changed;
   }
 
   /** Adds the result of the search to the record. The task ends, unless files were too damaged to be searched. */
-  async #complete(erasure: Erasure, found: Forgotten | undefined, holders: readonly string[]): Promise<void> {
+  async #complete(erasure: Erasure, found: Forgotten | undefined, histories: readonly string[]): Promise<void> {
     let { removal } = erasure;
     if (found !== undefined && found.events.length + found.damaged.length > 0) {
       const events = [...new Set([...(removal.events ?? []), ...found.events.slice(-EVENTS_MAX)])];
@@ -263,7 +265,7 @@ export class Eraser {
       await gathered(this.#announce(removal), OTHER_HUBS_MS);
     }
     const damaged: Record<string, string[]> = {};
-    for (const pseudonym of erasure.isExpired ? [] : new Set([...holders, ...(found?.damaged ?? [])])) {
+    for (const pseudonym of erasure.isExpired ? [] : new Set([...histories, ...(found?.damaged ?? [])])) {
       const names = await this.#damageOf(pseudonym);
       // A file that has been repaired since the search must be searched all the same.
       if (names.length > 0 || found?.damaged.includes(pseudonym) === true)

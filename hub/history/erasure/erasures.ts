@@ -12,7 +12,7 @@ import { decrypt, encrypt } from "../keys/cipher.ts";
 import type { Activity, PersonKey } from "../keys/keys.ts";
 import { strongerOf } from "../keys/opt-outs.ts";
 import type { KeyEraser, Services } from "../partition/services.ts";
-import { holdersAmong } from "./holders.ts";
+import { removalTargetsOf } from "./removal-targets.ts";
 import { Purge } from "./purge.ts";
 import { Records, type Removal } from "./records.ts";
 import { Repeats } from "./repeats.ts";
@@ -127,12 +127,12 @@ export class Erasures implements KeyEraser {
     const gone = new Set(missed.map(({ personId }) => personId));
     for (const key of marked) if (!gone.has(key.id)) missed.unshift(await this.#recordOf(key));
 
-    const holders = await holdersAmong(keys, this.records, missed);
+    const targets = await removalTargetsOf(keys, this.records, missed);
     for (const removal of missed) {
       const { pseudonym } = removal;
-      const key = holders.keys.get(removal.personId);
+      const key = targets.keys.get(removal.personId);
       // Skip the addresses that belonged to another person at the time of the backup.
-      const addresses = removal.addresses.filter((each) => !holders.taken.has(each));
+      const addresses = removal.addresses.filter((each) => !targets.taken.has(each));
       const erasure = { ...taskOf(removal, key), addresses, floor: this.#floor };
       const deletions = key === undefined ? [] : [keys.deletion(pseudonym), mentions.deletion(pseudonym)];
       await this.#deletingData([...deletions, ...this.#writesOf(erasure)], (then) =>

@@ -56,8 +56,8 @@ export class Redaction {
     const { hubs, mentions } = this.#people.services;
     await this.#indexing.run(() => this.#completeIndex());
     await hubs.forEachPartition(this.#indexTails);
-    for (const holder of (await mentions.holdersOf([pseudonym])).keys()) {
-      const name = await this.#findName(holder, pseudonym).catch(ignoreDamage);
+    for (const history of (await mentions.historiesNaming([pseudonym])).keys()) {
+      const name = await this.#findName(history, pseudonym).catch(ignoreDamage);
       if (name !== undefined) return name;
     }
     return undefined;
@@ -79,8 +79,8 @@ export class Redaction {
       changed = 0;
       if (pass > 0) await this.#groups.finishCopies();
       await hubs.forEachPartition(this.#indexTails);
-      const holders = await mentions.holdersOf(erasures.map(({ name }) => keys.pseudonymOf(name)));
-      for (const [pseudonym, { isListed }] of holders) {
+      const histories = await mentions.historiesNaming(erasures.map(({ name }) => keys.pseudonymOf(name)));
+      for (const [pseudonym, { isListed }] of histories) {
         const count = await this.#redact(pseudonym, names).catch(unlessDamaged);
         if (isListed || count > 0) affected.add(pseudonym);
         changed += count;
@@ -199,8 +199,8 @@ async function removeSharedFiles(person: Person, names: ReadonlyMap<string, numb
   const { key } = person;
   const { attachments, keys } = person.partition.services;
   if (key === undefined) return;
-  const find = (holder: typeof key | undefined, id: string) =>
-    attachments.find(holder, id).catch((error: unknown) => {
+  const find = (owner: typeof key | undefined, id: string) =>
+    attachments.find(owner, id).catch((error: unknown) => {
       if (!isNotFound(error) && !isDamaged(error)) throw error;
     });
   await mapInParallel(await attachments.ids(key), async (id) => {

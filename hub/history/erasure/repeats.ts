@@ -17,7 +17,7 @@ const REMEMBERED_MAX = 200_000;
 const TEXT_CHARACTERS = 200;
 
 /** The fields that identify an event. A missing time or text matches any value. */
-export type Sighting = {
+export type EventIdentity = {
   readonly [Field in "account" | "address" | "channelId" | "time" | "text"]?: string | undefined;
 } & {
   readonly native?: unknown;
@@ -46,7 +46,7 @@ export class Repeats {
       this.#recent.set(entry, [...this.#removalsAt(entry).filter((each) => each.id !== id), removal]);
   }
 
-  has(event: Sighting): boolean {
+  has(event: EventIdentity): boolean {
     const [id, ...rest] = this.#hashesOf(event);
     const matches = ([first, ...others]: string[]): boolean =>
       first === id && others.every((hash, at) => hash === "" || rest[at] === "" || hash === rest[at]);
@@ -74,7 +74,7 @@ export class Repeats {
     return this.digestOfEvent({ ...message, ...known });
   }
 
-  digestOfEvent(event: Sighting): string[] {
+  digestOfEvent(event: EventIdentity): string[] {
     const hashes = this.#hashesOf(event);
     return hashes.length === 0 ? [] : [hashes.join(" ")];
   }
@@ -111,7 +111,7 @@ export class Repeats {
     return this.#recent.get(entry)?.filter(({ timeMs }) => timeMs > Date.now() - REPEATED_MS) ?? [];
   }
 
-  #hashesOf({ account, address, channelId, native, time, text }: Sighting): string[] {
+  #hashesOf({ account, address, channelId, native, time, text }: EventIdentity): string[] {
     if (channelId === undefined && native === undefined) return [];
     const hash = (part: string | undefined, characters: number): string =>
       part === undefined

@@ -47,8 +47,8 @@ export class FileTransfers {
 
   async download(name: string, id: string): Promise<Download> {
     const { attachments } = this.#people.services;
-    const find = async (holder: string) => {
-      const key = await this.#keyOf(holder, false);
+    const find = async (owner: string) => {
+      const key = await this.#keyOf(owner, false);
       return { key, ...(await attachments.find(key, id)) };
     };
     const { owner, ...own } = await find(name);

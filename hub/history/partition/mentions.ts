@@ -95,16 +95,16 @@ export class Mentions {
   /**
    * Returns the pseudonyms of the histories that may mention these people. `isListed` is false for a match by `ANYONE`.
    */
-  async holdersOf(pseudonyms: readonly string[]): Promise<Map<string, { readonly isListed: boolean }>> {
+  async historiesNaming(pseudonyms: readonly string[]): Promise<Map<string, { readonly isListed: boolean }>> {
     const wanted = new Set(pseudonyms.map((pseudonym) => pseudonym.slice(0, DIGITS)));
-    const holders = new Map<string, { readonly isListed: boolean }>();
+    const histories = new Map<string, { readonly isListed: boolean }>();
     for (let from = this.#prefix; ;) {
       const { rows } = await this.#parts.store.page({ from, to: `${this.#prefix}~` }, { limit: PAGE_ENTRIES });
-      if (rows.length === 0) return holders;
+      if (rows.length === 0) return histories;
       for (const row of rows) {
         const digests = digestsIn(row.text());
         const isListed = digests.some((digest) => wanted.has(digest));
-        if (isListed || digests[0] === ANYONE) holders.set(row.key.slice(this.#prefix.length), { isListed });
+        if (isListed || digests[0] === ANYONE) histories.set(row.key.slice(this.#prefix.length), { isListed });
         from = `${row.key}\0`;
       }
     }

@@ -104,7 +104,7 @@ async function checkAttachable(person: Person, files: readonly FileReference[], 
   if (by.isPost === true && files.some(({ url }) => url !== undefined)) throw postDenial("link to a file");
   if (by.within === undefined || files.length === 0) return;
   const ids = new Set(files.flatMap(({ id }) => id ?? []));
-  for (const [id, isReached] of await findHolders(person, ids, (message) => isWithin(message, by.within)))
+  for (const [id, isReached] of await findAttachments(person, ids, (message) => isWithin(message, by.within)))
     if (!isReached) throw unknownFile(id);
 }
 
@@ -127,25 +127,25 @@ export async function checkReach(person: Person, { use, id, within }: Reach): Pr
     if (row === undefined || !isWithin(row, within)) throw unknownMessage(id);
     return;
   }
-  if (!(await hasHolder(person, id, (message) => isWithin(message, within)))) throw unknownFile(id);
-  if (use === "deleteFile" && (await hasHolder(person, id, (message) => !isWithin(message, within))))
+  if (!(await isAttached(person, id, (message) => isWithin(message, within)))) throw unknownFile(id);
+  if (use === "deleteFile" && (await isAttached(person, id, (message) => !isWithin(message, within))))
     throw denial(
       `The file "${id}" is also in a conversation that the token does not reach. Delete the message instead`,
     );
 }
 
 export async function checkAttachmentNotOfChannel(person: Person, id: string): Promise<void> {
-  if (await hasHolder(person, id, ({ account }) => account !== undefined))
+  if (await isAttached(person, id, ({ account }) => account !== undefined))
     throw channelDenial(`The file "${id}"`, "delete");
 }
 
-type Matcher = (holder: Message) => boolean;
+type Matcher = (message: Message) => boolean;
 
-const hasHolder = async (person: Person, id: string, matches: Matcher): Promise<boolean> =>
-  (await findHolders(person, new Set([id]), matches)).get(id) === true;
+const isAttached = async (person: Person, id: string, matches: Matcher): Promise<boolean> =>
+  (await findAttachments(person, new Set([id]), matches)).get(id) === true;
 
 /** Returns for each attachment whether any message that references it matches. Unreferenced ones are omitted. */
-function findHolders(person: Person, ids: ReadonlySet<string>, matches: Matcher): Promise<Map<string, boolean>> {
+function findAttachments(person: Person, ids: ReadonlySet<string>, matches: Matcher): Promise<Map<string, boolean>> {
   return consistently(person, async () => {
     const found = new Map<string, boolean>();
     const isOpen = (id: string): boolean => ids.has(id) && found.get(id) !== true;

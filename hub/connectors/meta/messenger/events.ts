@@ -14,7 +14,7 @@ const STORIES = ["story_mention", "story", "ig_story"];
 /** The dashboard's test deliveries have the items of these fields in `changes`. */
 const MESSAGING_FIELDS = ["messages", "messaging_postbacks", "message_reactions", "message_edit", "message_edits"];
 /** The app ids of Meta's own inboxes, which human agents use. An echo from any other app counts as a bot's. */
-const INBOXES = ["263902037430900", "1217981644879628"];
+const META_INBOX_APP_IDS = ["263902037430900", "1217981644879628"];
 const PLAIN_TEXT = ["mid", "seq", "text", "is_echo"];
 
 function partiesOf(item: unknown, accountId: string | undefined) {
@@ -79,7 +79,10 @@ function contentOf(item: unknown, platform: Platform): Partial<Omit<MessageRecei
   return {
     text,
     links,
-    postedBy: valueAt(message, "is_echo") === true && app !== undefined && !INBOXES.includes(app) ? "bot" : undefined,
+    postedBy:
+      valueAt(message, "is_echo") === true && app !== undefined && !META_INBOX_APP_IDS.includes(app)
+        ? "bot"
+        : undefined,
     placeholder: (text === undefined && links === undefined && attachments.length === 0) || undefined,
     files: files.size > 0 ? [...files.values()] : undefined,
     location: locations.find(Boolean),

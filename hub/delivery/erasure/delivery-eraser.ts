@@ -8,14 +8,14 @@ import { channelOf, personAt } from "../accounts/address-resolver.ts";
 import type { Context } from "../context.ts";
 import type { Backlog, Task } from "../queue/backlog.ts";
 import { pagesBelow } from "../queue/rows.ts";
-import { sightingOf } from "../receive/repeats.ts";
+import { identityOf } from "../receive/repeats.ts";
 import { editFailed, editWaiting, withoutName } from "./events.ts";
 import { Mentions, type Wanted } from "./mentions.ts";
 import type { SharedHistories } from "./shared-histories.ts";
-import type { Survey } from "../restore/survey.ts";
+import type { RestoreScan } from "../restore/restore-scan.ts";
 
 export interface TracesParts {
-  readonly survey: Survey;
+  readonly restoreScan: RestoreScan;
   readonly shared: SharedHistories;
   /** See `Ledger.forget`. */
   readonly forgetCounted: (backlog: Backlog, pseudonym: string, personId: string) => Promise<void>;
@@ -26,7 +26,7 @@ export interface TracesParts {
 }
 
 /** Removes the data that delivery keeps about a person outside their own history. */
-export class Traces implements Dependents {
+export class DeliveryEraser implements Dependents {
   /** Whether retention has removed a person whose aliases are still stored. */
   hasExpiredAliases = false;
   readonly #context: Context;
@@ -162,7 +162,7 @@ export class Traces implements Dependents {
         const isAuthor = event !== undefined && "sender" in event && then.isAuthorOf(event);
         if (task.pseudonym === own || (isOnChannel && (isAuthor || addresses.some((each) => then.isAddress(each))))) {
           queues.drop(task);
-          if (event !== undefined) digests.push(...engine.erasures.repeats.digestOfEvent(sightingOf(account, event)));
+          if (event !== undefined) digests.push(...engine.erasures.repeats.digestOfEvent(identityOf(account, event)));
         } else if (isOnChannel && event !== undefined && task.isSetAside === true) {
           const rest = await then.removedFromEvent(event);
           if (rest !== event) this.#parts.replaceSetAside(account, task, rest);
@@ -171,7 +171,7 @@ export class Traces implements Dependents {
     }
     await backlog.feed.caughtUp();
     await backlog.checkpoint();
-    await this.#parts.survey.require(backlog);
+    await this.#parts.restoreScan.require(backlog);
     return digests;
   }
 

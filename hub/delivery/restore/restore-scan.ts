@@ -13,8 +13,8 @@ type Found = (item: Changed, isFromBeforeRestore: boolean) => Promise<void>;
 
 const unreadPrefix = ({ prefix }: Context): string => `${prefix}unsurveyed/`;
 
-/** Returns the pseudonyms of the histories that the survey could not read completely. */
-export async function unsurveyed(context: Context): Promise<string[]> {
+/** Returns the pseudonyms of the histories that the scan could not read completely. */
+export async function unscanned(context: Context): Promise<string[]> {
   const prefix = unreadPrefix(context);
   return (await context.store.list({ prefix })).map(({ key }) => key.slice(prefix.length));
 }
@@ -26,7 +26,7 @@ export async function unsurveyed(context: Context): Promise<string[]> {
  * Each partition has a row that records the last restore for which it was read. A history that cannot be read gets its
  * own row, and is read again until it has been repaired.
  */
-export class Survey {
+export class RestoreScan {
   readonly #context: Context;
   readonly #found: Found;
   readonly #restored: (person: Person) => Promise<void>;
@@ -58,7 +58,7 @@ export class Survey {
   /** Retries this hub's histories that could not be read before. */
   async readRepaired(): Promise<void> {
     const { store, backlogs } = this.#context;
-    for (const pseudonym of await unsurveyed(this.#context)) {
+    for (const pseudonym of await unscanned(this.#context)) {
       const backlog = this.#stopping.aborted ? undefined : backlogs.find(pseudonym);
       if (backlog === undefined || !(await this.#read(pseudonym).catch(() => false))) continue;
       await backlog.checkpoint();
@@ -75,7 +75,7 @@ export class Survey {
   }
 
   /**
-   * Surveys one person early after a restore, so that no message overtakes a stranded one. Returns whether it read
+   * Scans one person early after a restore, so that no message overtakes a stranded one. Returns whether it read
    * them.
    */
   async before(pseudonym: string): Promise<boolean> {

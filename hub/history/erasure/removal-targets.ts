@@ -3,7 +3,7 @@ import { ignoreDamage } from "../parquet/files.ts";
 import { addressesOf } from "../partition/activity.ts";
 import type { Records, Removal } from "./records.ts";
 
-export interface Holders {
+export interface RemovalTargets {
   /** The keys that the removals delete, by the id of their history. */
   readonly keys: ReadonlyMap<string | undefined, PersonKey>;
   /** The pseudonyms of the addresses that only other people have in this store, such as a number's earlier holder. */
@@ -11,7 +11,11 @@ export interface Holders {
 }
 
 /** Finds the people in a restored store that the removals refer to. It reads every key. */
-export async function holdersAmong(keys: Keys, records: Records, removals: readonly Removal[]): Promise<Holders> {
+export async function removalTargetsOf(
+  keys: Keys,
+  records: Records,
+  removals: readonly Removal[],
+): Promise<RemovalTargets> {
   const ids = new Set(removals.map(({ personId }) => personId));
   const wanted = new Set(removals.flatMap(({ addresses }) => addresses));
   const [found, own, others] = [new Map<string, PersonKey>(), new Set<string>(), new Set<string>()];
