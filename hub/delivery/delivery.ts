@@ -16,7 +16,8 @@ import {
   type Page,
 } from "../history/internal.ts";
 import { ignore } from "../../common/concurrency.ts";
-import { Outbox, type SendOptions } from "./send/outbox.ts";
+import { Outbox } from "./send/outbox.ts";
+import type { SendOptions } from "./send/submission.ts";
 import { Accounts } from "./accounts/accounts.ts";
 import { Names } from "./accounts/names.ts";
 import { Campaigns } from "./campaigns/campaigns.ts";

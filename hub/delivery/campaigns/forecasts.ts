@@ -3,7 +3,8 @@ import { checkedFields, findRow, type ForPerson, type Person, PersonKey } from "
 import type { SendForecast } from "../campaign-schema.ts";
 import type { Context } from "../context.ts";
 import { SendRequest } from "../schema.ts";
-import { type Outbox, recipientOf } from "../send/outbox.ts";
+import type { Outbox } from "../send/outbox.ts";
+import { recipientOf } from "../send/requests.ts";
 import { type Blockable, isBlocked, isBlockedElsewhere } from "../send/recipient.ts";
 import { lastReceived } from "../send/typing.ts";
 

@@ -12,7 +12,7 @@ import {
   rowAt,
 } from "../../history/internal.ts";
 import type { Context } from "../context.ts";
-import { acceptFor, type SendOptions } from "../send/outbox.ts";
+import { acceptFor, type SendOptions } from "../send/submission.ts";
 import type { ReplyRequest } from "../turn-schema.ts";
 import { type Lease, lostLease } from "./lease.ts";
 import { replyId, type Span } from "./reply-ids.ts";

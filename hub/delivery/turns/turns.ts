@@ -17,7 +17,7 @@ import type { Context } from "../context.ts";
 import type { Task } from "../queue/backlog.ts";
 import { type Outcome, SKIPPED } from "../queue/queue.ts";
 import { isHubsFault } from "../refusals.ts";
-import type { SendOptions } from "../send/outbox.ts";
+import type { SendOptions } from "../send/submission.ts";
 import { storableText } from "../storable.ts";
 import { DELIVERIES } from "../telemetry.ts";
 import { OTHER_HUBS_MS } from "../times.ts";
