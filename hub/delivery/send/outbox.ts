@@ -27,6 +27,10 @@ const BATCHES = "send batches";
 /** A batch is written for this many people at a time, because their writes become durable and continue together. */
 const PARALLEL_PEOPLE = 64;
 
+/** The requests of a batch that go to one person. */
+type Group = readonly [person: string, requests: readonly (Checked & Destination)[]];
+type Outcome = PromiseSettledResult<Appended>;
+
 /** Identifies a message by its id, or by its position in a request with an idempotency key. */
 interface Identity {
   readonly id: string | undefined;
@@ -89,28 +93,9 @@ export class Outbox {
       const appended = await this.#submitUnlessAlias(context.engine.pseudonymOf(only), submission);
       if (appended !== undefined) return appended;
     }
-    const counts = new Map<string, number>();
-    const resolved = await Promise.all(
-      requests.map(async (request) => {
-        const name = personAt(request.account, request.address);
-        const index = counts.get(name) ?? 0;
-        counts.set(name, index + 1);
-        return { ...request, ...(await this.#destinationOf(request, index, options)) };
-      }),
-    );
-    const groups = [...Map.groupBy(resolved, ({ person }) => person)];
+    const groups = await this.#groupByPerson(requests, options);
     // Each person has their own lock and partition, so a batch for several is checked before any of it is written.
-    const appendAll = async (isDryRun: boolean): Promise<PromiseSettledResult<Appended>[]> => {
-      const settled: PromiseSettledResult<Appended>[] = [];
-      for (let at = 0; at < groups.length; at += PARALLEL_PEOPLE) {
-        if (at > 0) await personSlice(BATCHES);
-        const slice = groups.slice(at, at + PARALLEL_PEOPLE);
-        const appends = slice.map(([person, group]) => this.#appendFor(person, group, options, isDryRun));
-        settled.push(...(await Promise.allSettled(appends)));
-      }
-      return settled;
-    };
-    const checks = groups.length > 1 || needsChecks ? await appendAll(true) : [];
+    const checks = groups.length > 1 || needsChecks ? await this.#appendAll(groups, options, true) : [];
     for (const [number, check] of checks.entries()) {
       const [entry, another] = groups[number]?.[1] ?? [];
       // An invalid entry is reported even if another one would have to wait.
@@ -119,17 +104,7 @@ export class Outbox {
     }
     throwIfRejected(rejections);
     if (options.isDryRun === true) return { messages: [], added: 0 };
-    const outcomes = await appendAll(false);
-    const messages = new Array<Message>(requests.length);
-    let added = 0;
-    for (const [number, outcome] of outcomes.entries()) {
-      if (outcome.status === "rejected")
-        throw groups.length === 1 || outcomes.every(hasFailed) ? outcome.reason : partlyAccepted(outcome.reason);
-      for (const [at, message] of outcome.value.messages.entries())
-        messages[groups[number]?.[1][at]?.at ?? 0] = message;
-      added += outcome.value.added;
-    }
-    return { messages, added };
+    return combined(groups, await this.#appendAll(groups, options, false), requests.length);
   }
 
   /**
@@ -146,6 +121,19 @@ export class Outbox {
     const key = await engine.keyOf(own);
     const present = key === undefined ? address : await resolver.addressOf(account, key, address);
     if (present !== undefined) await callTyping(context, account, present, await this.#lastReceived(own, account.name));
+  }
+
+  async #groupByPerson(requests: readonly Checked[], options: SendOptions): Promise<Group[]> {
+    const counts = new Map<string, number>();
+    const resolved = await Promise.all(
+      requests.map(async (request) => {
+        const name = personAt(request.account, request.address);
+        const index = counts.get(name) ?? 0;
+        counts.set(name, index + 1);
+        return { ...request, ...(await this.#destinationOf(request, index, options)) };
+      }),
+    );
+    return [...Map.groupBy(resolved, ({ person }) => person)];
   }
 
   /**
@@ -171,12 +159,17 @@ export class Outbox {
     };
   }
 
-  async #appendFor(
-    name: string,
-    group: readonly (Checked & Destination)[],
-    options: SendOptions,
-    isDryRun: boolean,
-  ): Promise<Appended> {
+  async #appendAll(groups: readonly Group[], options: SendOptions, isDryRun: boolean): Promise<Outcome[]> {
+    const settled: Outcome[] = [];
+    for (let at = 0; at < groups.length; at += PARALLEL_PEOPLE) {
+      if (at > 0) await personSlice(BATCHES);
+      const appends = groups.slice(at, at + PARALLEL_PEOPLE).map((group) => this.#appendFor(group, options, isDryRun));
+      settled.push(...(await Promise.allSettled(appends)));
+    }
+    return settled;
+  }
+
+  async #appendFor([name, group]: Group, options: SendOptions, isDryRun: boolean): Promise<Appended> {
     const { engine, resolver } = this.#context;
     const appended = await this.#submit(engine.pseudonymOf(name), submissionOf(name, group, options, isDryRun));
     const { account, address = "" } = group.find(({ isNew }) => isNew) ?? {};
@@ -186,11 +179,24 @@ export class Outbox {
   }
 }
 
+/** Puts the messages of all people back into the order of the batch, or throws if a person's write has failed. */
+function combined(groups: readonly Group[], outcomes: readonly Outcome[], count: number): Appended {
+  const messages = new Array<Message>(count);
+  let added = 0;
+  for (const [number, outcome] of outcomes.entries()) {
+    if (outcome.status === "rejected")
+      throw groups.length === 1 || outcomes.every(hasFailed) ? outcome.reason : partlyAccepted(outcome.reason);
+    for (const [at, message] of outcome.value.messages.entries()) messages[groups[number]?.[1][at]?.at ?? 0] = message;
+    added += outcome.value.added;
+  }
+  return { messages, added };
+}
+
 async function isKnown(person: Person, { id: given, idempotencyKey, index }: Identity): Promise<boolean> {
   const id = given ?? (person.key && idempotencyKey && idOfKey(person.key, idempotencyKey, index));
   return id !== undefined && (await findRow(person, id)) !== undefined;
 }
 
 /** Returns whether a write has certainly changed nothing. */
-const hasFailed = (result: PromiseSettledResult<unknown>): boolean =>
+const hasFailed = (result: Outcome): boolean =>
   result.status === "rejected" && ConcordError.is(result.reason) && result.reason.outcome === "failed";

@@ -97,7 +97,8 @@ export async function submit(context: Context, person: Person, submission: Submi
     // The text of an open message is still to come, so a stand-in lets the connector check the rest.
     const draft = input.status === "open" ? { ...input, address, text: "Text" } : { ...input, address };
     rejecting(what, () => account.connector.validate?.(draft, account));
-    const [nowMs, sendAtMs] = [Date.now(), input.sendAt === undefined ? 0 : Date.parse(input.sendAt)];
+    const nowMs = Date.now();
+    const sendAtMs = input.sendAt === undefined ? 0 : Date.parse(input.sendAt);
     if (sendAtMs > nowMs || input.campaign !== undefined) checkShelves(context, account.name, earlier);
     else checkQueue(context, account.name, person, earlier);
     const expires = isoTime(Math.max(nowMs, sendAtMs) + 1000 * ttlSeconds);
