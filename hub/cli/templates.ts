@@ -86,7 +86,7 @@ function fitted(template: Template, { headerPlaceholder: key = "1", buttons: wan
 /** Completes the template of a single message. The channel decides whether it is valid. */
 export async function fittedTemplate(hub: Hub, account: string, template: Template): Promise<Template> {
   if ((template.header ?? template.buttons) === undefined) return template;
-  // Most headers need no list, so they are sent even if the channel does not return one.
+  // Most headers do not need the template's definition, so ignore a failure to list templates.
   const all = await (template.buttons ? listed(hub, account, ignore) : templatesOf(hub, account).catch(ignore));
   const found = all?.find(({ name, language }) => name === template.name && language === template.language);
   return found === undefined ? template : fitted(template, found);

@@ -31,7 +31,7 @@ const TurnRules = Type.Object({
     }),
   ),
   silenceMs: integer(1, 30 * DAY_MS, "After a human's reply, the person's messages start no turn for this long."),
-  loopLimit: integer(2, 50, "Hands a person over whose last this many messages look like those of a machine."),
+  loopLimit: integer(2, 50, "Hands over after this many consecutive messages that look automated."),
   outageMs: integer(
     1,
     DAY_MS,

@@ -164,7 +164,7 @@ export class Across {
     if (count(1) > ALL_LIMITS.queries)
       throw new ConcordError(
         "CONCORD_TOO_MANY_REQUESTS",
-        `This caller has ${ALL_LIMITS.queries} queries across people, which is the limit. Retry when one has finished`,
+        `Too many concurrent queries across people: the limit is ${ALL_LIMITS.queries}. Retry when one has finished`,
       );
     await this.#callers.enter(caller, 1);
     return await this.#running.run(work).finally(() => this.#callers.leave(caller, 1));
