@@ -23,7 +23,7 @@ export type RunCommand = (argv: readonly string[], env: Readonly<Record<string, 
 /** These fields describe a moment or a single request, or are text for people. They are not recorded. */
 const MOMENTARY = new Set(["state", "problem", "timestamp", "requestId", "x-request-id", "title", "details"]);
 /** A hub chooses the values of these fields at random. */
-const GENERATED_FIELDS = /(?<="(cursor|token|lease|salt|pseudonym|secret)":")[^"]+/g;
+const GENERATED_FIELDS = /(?<="(cursor|token|lease|salt|pseudonym|secret|historyId|history_id)":")[^"]+/g;
 const GENERATED_IDS = /(?<=\b|%22)(ms|fi|turn|evt|re)_[\w-]{16,}/g;
 /** Requests give only times in 2020, so any other time comes from the hub's clock. */
 const CLOCK_TIMES = /\b(?!2020)\d{4}-\d\d-\d\dT[\d:.]+Z/g;

@@ -16,10 +16,12 @@ export interface HubSecrets {
   /** A token with which Ann may only read and post in the conversation `ai`. Releases before 0.3.0 have none. */
   readonly narrow: string;
   /** The token of an agent who has signed in. Releases before 0.4.0 have none. */
-  readonly agent: string;
+  readonly agent?: string;
   /** When the recording ended. Tests set their clock to it, so that nothing has expired. */
   readonly timeMs: number;
 }
+
+export type Tokens = Required<Omit<HubSecrets, "timeMs">>;
 
 export const ANN = "/v1/people/ann";
 
@@ -53,6 +55,7 @@ const SETUP: readonly HubRequest[] = [
   json("PUT", "/v1/accounts/complaints", { type: "sandbox" }),
 ];
 
+export const AGENT = { name: "kim", password: "correct horse battery" };
 export const NOTICE = { text: "Shipped", transactional: true, recipientName: "Bo Example" };
 
 /** Scheduled messages are due this long after the recording. */
@@ -139,7 +142,7 @@ export function hubWrites(round: 1 | 2): readonly HubRequest[] {
 }
 
 /** @param files - the ids of the group's attachments */
-export function hubQuestions(round: 1 | 2, files: readonly string[], tokens: Omit<HubSecrets, "timeMs">): HubRequest[] {
+export function hubQuestions(round: 1 | 2, files: readonly string[], tokens: Tokens): HubRequest[] {
   const people = ["ann", "bob", "group:hikers", "sandbox:ann", "sms:1555", "erased-1", "erased-2"];
   return [
     ...people.map((person) => get(`/v1/people/${person}/messages`)),

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { sendHttp } from "./apis.ts";
 import { get, post } from "./http-requests.ts";
 import { HubClient, type HubRequest } from "./hub-client.ts";
-import { ANN, hubQuestions, type HubSecrets, hubWrites } from "./hub-data.ts";
+import { AGENT, ANN, hubQuestions, hubWrites, type Tokens } from "./hub-data.ts";
 import { type HubProgram, startHubProgram } from "./hub-program.ts";
 import { HubService } from "./hub-service.ts";
 import { HUB_REQUESTS } from "./hub-sessions.ts";
@@ -36,7 +36,7 @@ async function succeed(client: HubClient, requests: readonly HubRequest[]): Prom
   }
 }
 
-async function createTokens(program: ReleasedProgram, hub: HubProgram): Promise<Omit<HubSecrets, "timeMs">> {
+async function createTokens(program: ReleasedProgram, hub: HubProgram): Promise<Tokens> {
   const { url, dataDir, root } = hub;
   const socket = readdirSync(dataDir, { recursive: true, withFileTypes: true }).find((entry) => entry.isSocket())!;
   const flags = [
@@ -59,12 +59,11 @@ async function createTokens(program: ReleasedProgram, hub: HubProgram): Promise<
     return ((await sendHttp(url, request)).body as { readonly token: string }).token;
   };
   const narrow = await issue({ verbs: ["read", "post"], conversations: ["ai"] });
-  const signIn = { name: "kim", password: "correct horse battery" };
-  const added = await program.concord(["hub", "agent", "add", "kim", `--data-dir=${dataDir}`], {
-    stdin: signIn.password,
+  const added = await program.concord(["hub", "agent", "add", AGENT.name, `--data-dir=${dataDir}`], {
+    stdin: AGENT.password,
   });
   if (added.status !== 0) throw new Error(added.err);
-  const agent = ((await sendHttp(url, post("/v1/sign-in", signIn))).body as { readonly token: string }).token;
+  const agent = ((await sendHttp(url, post("/v1/sign-in", AGENT))).body as { readonly token: string }).token;
   return { root, user, person: await issue({}), narrow, agent };
 }
 
@@ -72,7 +71,7 @@ async function createTokens(program: ReleasedProgram, hub: HubProgram): Promise<
 async function recordData(program: ReleasedProgram, recorder: Recorder, work: string): Promise<void> {
   const { release } = recorder;
   const [directory, backup] = [join(work, "data"), join(work, "backup")];
-  let tokens: Omit<HubSecrets, "timeMs"> | undefined;
+  let tokens: Tokens | undefined;
   for (const [round, name] of [
     [1, "stopped"],
     [2, "killed"],

@@ -10,7 +10,7 @@ import { type HttpResponse, sendHttp } from "../../compat/released/apis.ts";
 import { ROOT } from "../../compat/released/checkout.ts";
 import { get, post } from "../../compat/released/http-requests.ts";
 import { HubClient, type HubRequest, type RunCommand } from "../../compat/released/hub-client.ts";
-import { type HubSecrets, nextTurn, SCHEDULED_MS } from "../../compat/released/hub-data.ts";
+import { AGENT, type HubSecrets, nextTurn, SCHEDULED_MS } from "../../compat/released/hub-data.ts";
 import { startHubProgram } from "../../compat/released/hub-program.ts";
 import { HubService } from "../../compat/released/hub-service.ts";
 import { flagDefaults, httpNames, metricNames, protoNames } from "../../compat/released/interfaces.ts";
@@ -119,7 +119,7 @@ describe.each(Release.all().filter((each) => each.has("hub")))("the hub of $vers
     { name: "a killed hub", archive: "killed", state: "killed", waiting: ["Waiting 1", "Waiting 2"] },
     { name: "a backup", archive: "backup", state: "killed", waiting: ["Waiting 1", "Waiting 2"] },
   ])("the data of $name opens whole, and its waiting work is done", async ({ archive, state, waiting }) => {
-    const { root, timeMs } = release.json("hub/secrets.json") as HubSecrets;
+    const { root, agent, timeMs } = release.json("hub/secrets.json") as HubSecrets;
     vi.useFakeTimers({ toFake: ["Date"], now: timeMs, shouldAdvanceTime: true });
     onTestFinished(() => void vi.useRealTimers());
     const dataDir = temporaryPath();
@@ -130,7 +130,12 @@ describe.each(Release.all().filter((each) => each.has("hub")))("the hub of $vers
     const respond = service.hold({ times: Infinity });
     await using hub = await openHub(release, dataDir);
     using client = new HubClient({ ...hub, root }, release, run);
-    const exchanges = release.exchanges<HubRequest, unknown>(`hub/${state}.jsonl`);
+    let exchanges = release.exchanges<HubRequest, unknown>(`hub/${state}.jsonl`);
+    if (archive === "backup" && agent !== undefined) {
+      // A restore ends all sessions, so the agent signs in again with the stored password.
+      const { token } = (await sendHttp(hub.url, post("/v1/sign-in", AGENT))).body as { token: string };
+      exchanges = JSON.parse(JSON.stringify(exchanges).replaceAll(agent, token)) as typeof exchanges;
+    }
     expect(exchanges.length).toBeGreaterThan(20);
     const changes = await changesIn(exchanges, (request) => client.ask(request)).finally(respond);
     expect(changes).toEqual([]);
