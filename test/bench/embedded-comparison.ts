@@ -2,11 +2,10 @@ import { rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { temporaryFolder } from "../support/folder.ts";
-import { quantile } from "../support/quantile.ts";
 import type { Child } from "../support/child.ts";
 import { ask, startScript } from "./child.ts";
 import type { Load, Measured, SubjectName } from "./embedded-subject.ts";
-import { oneAtATime, settle } from "./isolation.ts";
+import { medianOf, oneAtATime, settle } from "./isolation.ts";
 
 export interface EmbeddedOptions {
   readonly keys: number;
@@ -54,7 +53,7 @@ export async function compareEmbedded(options: EmbeddedOptions): Promise<Map<str
   const names = installed().filter((name) => stores.test(name) && loads.some(([, load]) => takesPart(name, load)));
   const measured = await oneAtATime(names, rounds, (name) => measureStore(name, keys, loads));
   for (const [name, results] of measured) {
-    const bytes = medianOf(results, ({ bytesForKey }) => bytesForKey);
+    const bytes = medianOf(results.map(({ bytesForKey }) => bytesForKey));
     console.log(`${name}: ${Math.round(bytes)} resident bytes per key after the fill`);
   }
   printRow("keys per second", "", ["median", "min", "max", "CPU µs", "deferred s", "Concord ÷"]);
@@ -114,19 +113,15 @@ function report(label: string, measured: ReadonlyMap<SubjectName, Round[]>): Map
     const results = rounds.flatMap(({ loads }) => loads.get(label) ?? []);
     if (results.length === 0) continue;
     const rates = results.map(({ perSecond }) => perSecond);
-    const median = quantile(rates, 0.5);
+    const median = medianOf(rates);
     const own = medians.get(name.replace(/^\S+/, "concord") as SubjectName);
     const figures = [median, Math.min(...rates), Math.max(...rates)].map((rate) => rate.toFixed(0));
-    const costs = [medianOf(results, (each) => each.cpuUs), medianOf(results, (each) => each.deferredSeconds)];
+    const costs = [results.map((each) => each.cpuUs), results.map((each) => each.deferredSeconds)].map(medianOf);
     const ratio = own === undefined ? "" : (own / median).toFixed(2);
     printRow(label, name, [...figures, ...costs.map((cost) => cost.toFixed(2)), ratio]);
     medians.set(name, median);
   }
   return medians;
-}
-
-function medianOf<Result>(results: readonly Result[], figure: (result: Result) => number): number {
-  return quantile(results.map(figure), 0.5);
 }
 
 function printRow(label: string, name: string, cells: readonly string[]): void {

@@ -37,6 +37,13 @@ export async function oneAtATime<System, Result>(
   return results;
 }
 
+/** Returns the median of a figure's rounds, which lies between the middle two of an even number. */
+export function medianOf(values: readonly number[]): number {
+  const sorted = values.toSorted((a, b) => a - b);
+  const middle = sorted.length / 2;
+  return ((sorted[Math.ceil(middle) - 1] ?? NaN) + (sorted[Math.floor(middle)] ?? NaN)) / 2;
+}
+
 /** The work that a system does after its load has ended, such as a checkpoint or a compaction. */
 export interface Deferred {
   /** The time for which the system was busy. Its wait before it begins the work does not count. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as delay } from "node:timers/promises";
 import { generate } from "./generator.ts";
-import type { Deferred } from "./isolation.ts";
+import { type Deferred, medianOf } from "./isolation.ts";
 import type { Load, LoadResult } from "./load.ts";
 import type { Subject } from "./subjects.ts";
 import { cpuSecondsOf, machineCpuSeconds } from "./system.ts";
@@ -128,11 +128,7 @@ export interface Median extends Measurement {
 
 /** Takes the median of each figure separately, so that one noisy round does not affect the result. */
 export function median(rounds: readonly Measurement[]): Median {
-  const of = (figure: (round: Measurement) => number): number => {
-    const sorted = rounds.map(figure).sort((a, b) => a - b);
-    const middle = sorted.length / 2;
-    return ((sorted[Math.ceil(middle) - 1] ?? 0) + (sorted[Math.floor(middle)] ?? 0)) / 2;
-  };
+  const of = (figure: (round: Measurement) => number): number => medianOf(rounds.map(figure));
   const rates = rounds.map(({ perSecond }) => perSecond);
   return {
     spread: [Math.min(...rates), Math.max(...rates)],

@@ -4,10 +4,9 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { temporaryFolder } from "../../support/folder.ts";
 import { hasKafka } from "../../support/kafka.ts";
-import { quantile } from "../../support/quantile.ts";
 import { resultOf } from "../child.ts";
 import { positiveInteger } from "../command-line.ts";
-import { oneAtATime } from "../isolation.ts";
+import { medianOf, oneAtATime } from "../isolation.ts";
 import { sqlOverAll } from "./all-people.ts";
 import { BYTES_RATIO, bytesAtRest } from "./bytes.ts";
 import { campaigns } from "./campaign.ts";
@@ -250,7 +249,7 @@ function summary(rounds: readonly Figures[]): Figures {
   const figures: Figures = {};
   for (const label of Object.keys(rounds[0] ?? {})) {
     const values = rounds.map((round) => round[label] ?? NaN);
-    figures[label] = quantile(values, 0.5);
+    figures[label] = medianOf(values);
     if (rounds.length === 1 || !label.endsWith("(messages/s)")) continue;
     figures[`${label}, min`] = Math.min(...values);
     figures[`${label}, max`] = Math.max(...values);
