@@ -6,6 +6,7 @@ import { VERSION } from "../../common/package.ts";
 import { nativePackages } from "../../tools/release/packages.ts";
 import { PLATFORMS } from "../../tools/release/platforms.ts";
 import { Child, type ChildOptions } from "../support/child.ts";
+import { FakeCluster } from "../support/fake-apiserver/index.ts";
 import { reachableFolder } from "../support/folder.ts";
 import { freePort, freeUrl } from "../support/free-port.ts";
 import { THIS_PLATFORM, unpackArchive } from "./archives.ts";
@@ -82,6 +83,18 @@ describe.skipIf(THIS_PLATFORM?.os !== "linux")("the archive, read-only and in a 
     await expect.poll(() => command("sql", "--all", "select upper(text) from messages")).toContain("MY PARCEL");
     expect(await statusOf(`${url}/console/`)).toBe(200);
     expect(await hub.stop("SIGTERM")).toMatchObject({ status: 0 });
+  });
+
+  test("runs an operator that brings a cluster up", async () => {
+    const fake = await FakeCluster.open({ port: 2379 });
+    onTestFinished(() => fake.close());
+    const cwd = sharedFolder();
+    writeFileSync(join(cwd, "kubeconfig"), fake.kubeconfig, { mode: 0o644 });
+    const flags = ["--image=concord:1", "--leader-election=false", "--metrics-address=127.0.0.1:0"];
+    const operator = start("concord", ["operator", ...flags], { cwd, env: { KUBECONFIG: join(cwd, "kubeconfig") } });
+    fake.createCluster("demo", { replicas: 1 });
+    await expect.poll(() => fake.isReady("demo")).toBe(true);
+    expect(await operator.stop("SIGTERM")).toMatchObject({ status: 0 });
   });
 
   test("keeps Node.js from opening a compile cache that others may write to", async () => {
