@@ -1,4 +1,4 @@
-import { onTestFinished, test } from "vitest";
+import { afterEach, test } from "vitest";
 import { hosts } from "./hosts.ts";
 import { SETUPS, upgradeHubs } from "./hub-upgrade.ts";
 import { Release } from "./released/release.ts";
@@ -9,8 +9,9 @@ import { upgradeStore } from "./store-upgrade.ts";
 const TIMEOUT_MS = 900_000;
 const last = Release.last();
 
+afterEach(() => Promise.all(hosts.splice(0).map((host) => host.stop("SIGKILL"))));
+
 test(`members upgrade from ${last.version} and roll back without a failed write`, { timeout: TIMEOUT_MS }, async () => {
-  onTestFinished(async () => void (await Promise.all(hosts.splice(0).map((host) => host.stop("SIGKILL")))));
   await upgradeStore(last);
 });
 

@@ -1,4 +1,5 @@
 /** Writes down the protocol between hubs, from the types of the calls that the source defines. */
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import ts from "typescript";
@@ -60,8 +61,8 @@ export function protocolReport(): string {
 }
 
 function hubProgram(): ts.Program {
-  const { config } = ts.readConfigFile(join(ROOT, "tsconfig.json"), (path) => ts.sys.readFile(path));
-  const { options } = ts.convertCompilerOptionsFromJson((config as { compilerOptions: object }).compilerOptions, ROOT);
+  const config = JSON.parse(readFileSync(join(ROOT, "tsconfig.json"), "utf8")) as { readonly compilerOptions: object };
+  const { options } = ts.convertCompilerOptionsFromJson(config.compilerOptions, ROOT);
   return ts.createProgram([join(ROOT, "hub/server.ts"), join(ROOT, "hub/history/index.ts")], options);
 }
 

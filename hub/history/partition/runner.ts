@@ -42,11 +42,7 @@ export class Runner {
   /** Defines work that needs to run at the owner of a pseudonym. See `Hubs.atOwner`. */
   define<Args, Result>(name: string, work: ForPerson<Args, Result>, routing?: Routing): ForPerson<Args, Result> {
     const { hubs } = this.#people.services;
-    const call = hubs.atOwner(
-      name,
-      (job: Job<Args>, signal) => work(job.pseudonym, job.args, signal),
-      routing,
-    );
+    const call = hubs.atOwner(name, (job: Job<Args>, signal) => work(job.pseudonym, job.args, signal), routing);
     return (pseudonym, args, signal) => call(hubs.partitionOf(pseudonym), { pseudonym, args }, signal);
   }
 
