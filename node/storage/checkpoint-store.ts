@@ -48,6 +48,8 @@ export interface CheckpointStore {
   begin(): CheckpointWriter;
   /** Bytes of all pages of the last committed checkpoint; 0 until it was loaded. */
   bytes(): number;
+  /** The space that the store took when it was last loaded or verified, including pages that have been replaced. */
+  usedBytes(): number;
   /** Waits for the job in flight; what was not committed is lost. Idempotent. */
   close(done: (error: Error | undefined) => void): void;
 }

@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { mkdirSync, rmdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
@@ -44,6 +45,20 @@ describe("checkpoints in LevelDB", () => {
     expect(await verify(store)).toEqual({ type: "loaded", meta: metaAt(2) });
     await close(store);
     expect(await rows()).toEqual(["6d", key(0, 2), key(1, 2), key(2, 2)]);
+  });
+
+  it("counts replaced pages as used space, also after a restart", async () => {
+    const store = await openStore();
+    const random = () => new Map([[1, randomBytes(100_000).toString("base64")]]);
+    await write(store, 1, random());
+    await write(store, 2, random());
+    await verify(store);
+    expect(store.usedBytes() / store.bytes()).toBeGreaterThan(1.4);
+    await close(store);
+    const reopened = await openStore();
+    await load(reopened);
+    expect(reopened.usedBytes()).toBeGreaterThan(100_000);
+    await close(reopened);
   });
 
   it("removes the leftovers of a crash with the next write", async () => {

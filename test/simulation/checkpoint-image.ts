@@ -73,6 +73,7 @@ export class CheckpointImage {
       verify: (done, pace) => store.verify(done, pace),
       begin: () => this.#followWriter(directory, store.begin()),
       bytes: () => store.bytes(),
+      usedBytes: () => store.usedBytes(),
       close: (done) => store.close(done),
     };
   }

@@ -32,6 +32,7 @@ function failing(store: CheckpointStore, { fails, later }: Failures): Checkpoint
     verify: (done, pace) => store.verify(done, pace),
     begin: () => wrap(store.begin()),
     bytes: () => store.bytes(),
+    usedBytes: () => store.usedBytes(),
     close: (done) => store.close(done),
   };
 }

@@ -26,3 +26,18 @@ test("a member that restarts with a long log writes one checkpoint, after it has
   simulated.until(() => written.length > 0);
   expect(written[0]).toBeGreaterThanOrEqual(appliedIndex);
 });
+
+test("a checkpoint is written anew once replaced pages take most of its space", () => {
+  const simulated = new Simulated();
+  const member = simulated.alone();
+  const checkpointAfter = (key: string): string[] => {
+    member.replica.propose(put(key, new Uint8Array(1 << 20)), 5_000, () => undefined);
+    simulated.runFor(5_000);
+    return member.checkpointNames;
+  };
+  const names = checkpointAfter("a");
+  member.replacedBytes = 30 << 20;
+  expect(checkpointAfter("b")).toEqual(names);
+  member.replacedBytes = 40 << 20;
+  expect(checkpointAfter("c")).toEqual([expect.not.stringMatching(names.join())]);
+});

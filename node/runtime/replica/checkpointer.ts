@@ -252,7 +252,9 @@ export class Checkpointer {
     // Changed pages coexist with those they replace until LevelDB merges them, which costs time and disk space.
     const isCrowded = freeBytes < 2 * changed + 2 * stored;
     const isMostlyChanged = includedBytes > Math.max(totalBytes, store.bytes(), this.#logBytes / 4) / 2;
-    const isBetterFull = isCrowded || isMostlyChanged || this.#rewritten !== undefined;
+    // LevelDB merges a level only when it is full, so replaced pages can take many times the space of the data.
+    const isBloated = store.usedBytes() > 2 * store.bytes() + this.#logBytes;
+    const isBetterFull = isCrowded || isMostlyChanged || isBloated || this.#rewritten !== undefined;
     const isFull = this.#damaged || (isBetterFull && freeBytes > 1.5 * stored);
     const costBytes = (isFull ? totalBytes : includedBytes) + READ_COST * totalBytes;
     if (!isFull) return { frozen: changes, isFull, costBytes };

@@ -14,6 +14,9 @@ export type Change = classic.BatchOperation<Level, Uint8Array, Uint8Array>;
 /** Limits on the rows read by one job: about a millisecond of event loop time. */
 const SCAN_BYTES = 256 << 10;
 const SCAN_ROWS = 512;
+/** The keys of all rows lie between these two. */
+const BEFORE_KEYS = Uint8Array.of(0);
+const BEYOND_KEYS = Uint8Array.of(0xff);
 /** Every option is explicit, so that a changed default cannot alter the on-disk layout. */
 const OPEN_OPTIONS = {
   createIfMissing: true,
@@ -106,6 +109,11 @@ export class Database {
     }
   }
 
+  /** Returns the size of all tables, which keep deleted rows until LevelDB merges them. */
+  tableBytes(): Promise<number> {
+    return this.#read(() => this.#opened.approximateSize(BEFORE_KEYS, BEYOND_KEYS));
+  }
+
   /** Writes all changes or none. With `sync` they are durable afterwards: see the class. */
   write(changes: Change[], options: { readonly sync: boolean }): Promise<void> {
     // A chained batch is a little faster, but keeps its copy of the rows until a full garbage collection.
@@ -115,11 +123,10 @@ export class Database {
   /** Moves everything written so far from LevelDB's log into tables, which are synced. */
   async flush(): Promise<void> {
     // Compaction first flushes the memtable, and a range past the last key leaves nothing else to do.
-    const beyond = Uint8Array.of(0xff);
-    await this.#jobs.run(() => this.#opened.compactRange(beyond, beyond));
+    await this.#jobs.run(() => this.#opened.compactRange(BEYOND_KEYS, BEYOND_KEYS));
     // Compaction does not report errors, but every write after a failure fails. The lowest key is used because a table
-    // spanning from the meta row to `beyond` would be merged with all pages.
-    await this.write([{ type: "del", key: Uint8Array.of(0) }], { sync: false });
+    // spanning from the meta row to the highest key would be merged with all pages.
+    await this.write([{ type: "del", key: BEFORE_KEYS }], { sync: false });
   }
 
   get #opened(): Level {

@@ -46,6 +46,10 @@ export class LevelCheckpointStore implements CheckpointStore {
     return this.#checkpoint.bytes;
   }
 
+  usedBytes(): number {
+    return this.#checkpoint.usedBytes;
+  }
+
   close(done: Done): void {
     const first = !this.#closed;
     this.#closed = true;

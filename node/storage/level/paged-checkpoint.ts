@@ -48,6 +48,7 @@ export class PagedCheckpoint {
   #unread = true;
   #table = new PageTable();
   #totals = new PageTotals();
+  #usedBytes = 0;
   #generation = 0;
   #obsolete: ObsoleteRow[] = [];
   /** Whether the rows have been read. The fields above are invalid until then. */
@@ -71,6 +72,11 @@ export class PagedCheckpoint {
   /** Bytes of all visible pages. */
   get bytes(): number {
     return this.#totals.bytes;
+  }
+
+  /** Bytes of LevelDB's tables at the last scan. */
+  get usedBytes(): number {
+    return this.#usedBytes;
   }
 
   /**
@@ -212,6 +218,7 @@ export class PagedCheckpoint {
     }, pace);
     const last = scan.end();
     if (last.length > 0) onPages(last);
+    this.#usedBytes = await this.#database.tableBytes();
     this.#table = table;
     this.#totals = scan.totals;
     this.#generation = generation;

@@ -268,6 +268,10 @@ class MemoryCheckpointStore implements CheckpointStore {
     return this.#checked === undefined ? 0 : this.#directory.bytes;
   }
 
+  usedBytes(): number {
+    return this.bytes();
+  }
+
   close(done: Done): void {
     const first = !this.#closed;
     this.#closed = true;

@@ -7,6 +7,7 @@ import { Member } from "../../../node/runtime/member/member.ts";
 import type { BootstrapPeer } from "../../../node/runtime/member/member-options.ts";
 import { memoryNotes } from "../../../node/runtime/member/notes.ts";
 import type { Replica } from "../../../node/runtime/replica/replica.ts";
+import type { CheckpointFactory, CheckpointStore } from "../../../node/storage/checkpoint-store.ts";
 import { MemoryCheckpoints } from "../../../node/storage/memory/checkpoint-store.ts";
 import { createLog, openLog } from "../../../node/storage/wal/open.ts";
 import type { Transport } from "../../../node/transport/transport.ts";
@@ -44,6 +45,8 @@ export class SimMember {
   autoCompaction: AutoCompactionPolicy = { mode: "off" };
   /** May be changed while the member runs. */
   quotaBytes = QUOTA_BYTES;
+  /** The space that replaced pages take in the current checkpoint. */
+  replacedBytes = 0;
   /** The events of the warnings that the member has logged. */
   readonly warnings: unknown[] = [];
   /** The reason for each time that it has set its data aside. */
@@ -67,6 +70,10 @@ export class SimMember {
 
   get id(): MemberId {
     return this.#member.memberId;
+  }
+
+  get checkpointNames(): string[] {
+    return this.#checkpoints.factory().list();
   }
 
   get member(): Member {
@@ -139,7 +146,7 @@ export class SimMember {
         return directory;
       },
       notes: this.#notes,
-      checkpoints: this.#checkpoints.factory(),
+      checkpoints: this.#withReplacedPages(this.#checkpoints.factory()),
       transport: (identity) => {
         this.#transport = new SimTransport(this.#world.network, process, this.#address, identity);
         return this.#holding(this.#transport);
@@ -168,6 +175,15 @@ export class SimMember {
       if (error !== undefined) fail(error);
     });
     return member;
+  }
+
+  #withReplacedPages(inner: CheckpointFactory): CheckpointFactory {
+    const usedBytes = (store: CheckpointStore) => (): number => store.bytes() + this.replacedBytes;
+    return {
+      ...inner,
+      open: (name, done) =>
+        inner.open(name, (error, store) => done(error, store && Object.assign(store, { usedBytes: usedBytes(store) }))),
+    };
   }
 
   #holding(inner: Transport): Transport {
