@@ -33,13 +33,14 @@ export function isStartingOver({ report, configured, recorded }: MemberView): bo
  * The leader repairs a rolled-back or diverged member by removing its old ID and adding the new one. The operator does
  * not interfere in between, unless the removal was its own.
  */
-function isRejoining({ observed, leader }: View, member: MemberView): boolean {
+function isRejoining({ observed, leader, spec }: View, member: MemberView): boolean {
   const { report, recorded, pod } = member;
   if (recorded?.id === undefined) return false;
-  // If the member misses a status request, the leader still knows why it was removed.
+  const isRestarting = pod?.lastTermination !== undefined && pod.restartCount < spec.memberReplacement.restartThreshold;
+  // If the member misses a status request or restarts, the leader still knows why it was removed.
   const isExpected =
     report === undefined &&
-    pod?.running === true &&
+    (pod?.running === true || isRestarting) &&
     !pod.overdue &&
     leader?.report.departedIds?.includes(recorded.id) === true;
   const hasNewId = report?.state === "running" ? report.id !== recorded.id : isStartingOver(member);

@@ -162,6 +162,19 @@ describe("a member whose volume was rolled back", () => {
     ]);
     expect(reported({ ...observed, reports })).toContain("Waiting for demo-m3 to rejoin");
   });
+
+  it.each([
+    [1, "is kept", false],
+    [20, "is replaced", true],
+  ])("and that has crashed %i times after the removal of its old ID %s", (restartCount, _, isRemoving) => {
+    const lastTermination = { exitCode: 137, reason: "Error", code: "", message: "" };
+    const pod = { running: false, ready: false, restartCount, lastTermination };
+    const observed = runningCluster({ replicas: 3 }, [1, 2, 3], { 3: { pod } });
+    const reports = observed.reports
+      .slice(0, 2)
+      .map((report) => ({ ...report, members: report.members.slice(0, 2), departedIds: [raftId(3)] }));
+    expect(plan({ ...observed, reports }, NOW).status.members?.[2]?.state === "Removing").toBe(isRemoving);
+  });
 });
 
 describe("fault tolerance", () => {
