@@ -144,6 +144,7 @@ export class Weeks {
     if (node === undefined) return;
     this.#world.count("a member restarts");
     this.#machines.stop(node);
+    this.#workload.interruptedAt = this.#world.clock.now;
     await this.#world.sleep(this.#random.float() * 300);
     await this.#start();
   }

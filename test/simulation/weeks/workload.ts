@@ -13,6 +13,8 @@ const DRAIN_MS = 60_000;
 /** An alarm clears this soon after the space has become free. */
 const CLEAR_MS = 5_000;
 const RETRY_MS = 100;
+/** After a power loss, the other members may send into a dead connection for this long. */
+const HALF_OPEN_MS = 2_000;
 
 const isFull = (error: unknown): boolean => ConcordError.is(error) && error.code === "CONCORD_NO_SPACE";
 
@@ -22,6 +24,8 @@ export class Workload {
   readonly #plan: WeeksPlan;
   readonly #random: Prng;
   readonly #value: string;
+  /** The last time at which a member was stopped while the others ran. */
+  interruptedAt = -Infinity;
 
   constructor(world: World, plan: WeeksPlan) {
     this.#world = world;
@@ -56,7 +60,7 @@ export class Workload {
     const ids = new Set<string>();
     for (;;) {
       try {
-        ids.add((await queue.add(this.#value)).id);
+        ids.add((await this.#write(() => queue.add(this.#value))).id);
       } catch (error) {
         if (!isFull(error)) throw error;
         break;
@@ -88,9 +92,20 @@ export class Workload {
     await this.trickle(store);
   }
 
+  /** Repeats a write once if it was lost with a connection. Any other unknown outcome is a violation. */
+  async #write<T>(write: () => Promise<T>): Promise<T> {
+    const mayBeLost = this.#world.clock.now < this.interruptedAt + HALF_OPEN_MS;
+    try {
+      return await write();
+    } catch (error) {
+      if (!mayBeLost || !ConcordError.is(error) || error.code !== "CONCORD_OUTCOME_UNKNOWN") throw error;
+      return write();
+    }
+  }
+
   async #put(store: EmbeddedStore, key: string, value: string): Promise<void> {
     try {
-      await store.put(key, value);
+      await this.#write(() => store.put(key, value));
       this.#world.acknowledged += 1;
     } catch (error) {
       if (!isFull(error)) throw error;
