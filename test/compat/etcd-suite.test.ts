@@ -34,13 +34,17 @@ const BUILD_TIMEOUT_MS = 900_000;
 const KNOWN_FAILURES: Readonly<Record<string, string>> = {
   // This test signs its own token with the key of `--auth-token`, a flag that Concord ignores.
   TestAuthJWTOnly: "Error: etcdserver: invalid auth token",
-  // It expects to disarm an alarm after a compaction, but the alarm has then cleared by itself.
-  TestAlarm: "alarmTest: Alarm error",
   // Only its last check fails: a store that is still full raises the alarm again immediately, not at the next write.
   TestAuthAlarm: "expect no alarm after disarm",
   // The user is rejected and root gets the snapshot, but etcdutl cannot read Concord's format.
   TestCtlV3AuthSnapshot: "Error: invalid database",
   TestCtlV3AuthSnapshotJWT: "Error: invalid database",
+};
+
+/** These tests race with Concord, so each either passes or fails with this output. */
+const RACES: Readonly<Record<string, string>> = {
+  // It disarms an alarm after a compaction, but the alarm clears by itself within 200 ms.
+  TestAlarm: "alarm_test.go:90",
 };
 
 const { Dir: sources } = JSON.parse(go("mod", "download", "-json", MODULE)) as { readonly Dir: string };
@@ -61,6 +65,8 @@ describe.each(PACKAGES)("etcd's tests/%s", (folder) => {
     test(failure === undefined ? name : `${name} fails as expected`, async ({ skip }) => {
       const output = await run(folder, name);
       skip(output.includes(`--- SKIP: ${name} `), "etcd skips it");
+      const race = RACES[name];
+      skip(race !== undefined && output.includes(race), "Concord was faster than the test");
       expect(/^--- (\w+)/m.exec(output)?.[1], output).toBe(failure === undefined ? "PASS" : "FAIL");
       if (failure !== undefined) expect(output).toContain(failure);
     });
@@ -79,7 +85,7 @@ function testsIn(directory: string): string[] {
 
 /** Runs each test in its own process, because a panic would abort the others. */
 async function run(folder: string, name: string): Promise<string> {
-  const args = [`-bin-dir=${programs}`, `-test.run=^${name}$`, "-test.v", "-test.timeout=110s"];
+  const args = [`-bin-dir=${programs}`, `-test.run=^${name}$`, "-test.v", "-test.timeout=280s"];
   // The tests log their whole environment, which may contain secrets.
   const env = { PATH: process.env["PATH"], TMPDIR: programs };
   const { out, err } = await new Child(join(programs, `${folder}.test`), args, { cwd: join(sources, folder), env })

@@ -2,7 +2,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { errorText, fuzz, type FuzzJob, type FuzzReport } from "./fuzzer.ts";
 import { TARGETS } from "./targets.ts";
 
-const { target, seed, seconds, current } = workerData as FuzzJob;
+const { target, seed, seconds, inputs = Number.POSITIVE_INFINITY, current } = workerData as FuzzJob;
 const counters = new Uint32Array(current, 0, 2);
 const input = new Uint8Array(current, 8);
 const found = TARGETS.find(({ name }) => name === target);
@@ -14,7 +14,7 @@ const onInput = (bytes: Uint8Array): void => {
   Atomics.add(counters, 0, 1);
 };
 const untilMs = (part: number): number => began + part * seconds * 1000;
-const shared = { inputs: Number.POSITIVE_INFINITY, onInput };
+const shared = { inputs, onInput };
 // The slow, guided half builds a corpus, and the fast, unguided half mutates it.
 const guided = await fuzz(found, { ...shared, seed, guided: true, untilMs: untilMs(0.5) });
 const { corpus } = guided;

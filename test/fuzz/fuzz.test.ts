@@ -36,7 +36,8 @@ test("keeps inputs that reach new code, and mutates them further", async () => {
   const workerData: FuzzJob = {
     target: target?.name ?? "",
     seed: String(SEED),
-    seconds: sized(1, 5),
+    seconds: Number.POSITIVE_INFINITY,
+    inputs: INPUTS,
     current: new SharedArrayBuffer(8192),
   };
   const worker = new Worker(new URL("./fuzz-worker.ts", import.meta.url), { workerData });

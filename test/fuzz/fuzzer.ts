@@ -31,6 +31,8 @@ export interface FuzzJob {
   readonly target: string;
   readonly seed: string;
   readonly seconds: number;
+  /** Limits each of the two halves of the run. @default no limit */
+  readonly inputs?: number;
   /** The number of inputs (u32), the length of the current one (u32), and its bytes. */
   readonly current: SharedArrayBuffer;
 }
