@@ -50,6 +50,13 @@ export function rejectLeader(state: CoreState, leader: MemberId): void {
   if (leader === state.leader) state.rejected = { leader, term: state.term };
 }
 
+/** Tells a member of another history to yield. The caller has confirmed the quorum since it found the conflict. */
+export function outvote(state: CoreState, member: MemberId): void {
+  if (state.leadership === undefined || state.isMember(member)) return;
+  state.conflicts.set(member, { since: -Infinity, seenAt: state.now });
+  sendNotice(state, member);
+}
+
 /** Forgets the conflicts with members that have since stopped or been repaired. */
 export function expireConflicts({ conflicts, now, options }: CoreState): void {
   if (conflicts.size === 0) return;

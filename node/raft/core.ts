@@ -1,7 +1,7 @@
 import { invariant, unreachable } from "../../common/assert.ts";
 import { campaign, countOwnVote, tickElection } from "./candidate.ts";
 import { checkOptions, type CoreOptions } from "./config.ts";
-import { expireConflicts, isBacked, marksFor, rejectLeader } from "./conflicts.ts";
+import { expireConflicts, isBacked, marksFor, outvote, rejectLeader } from "./conflicts.ts";
 import {
   becomeFollower,
   forgetLeader,
@@ -139,6 +139,9 @@ export class RaftCore {
         return;
       case "recordCommit":
         state.log.requestRecord();
+        return;
+      case "foreignMember":
+        outvote(state, input.member);
         return;
       case "takeNewId":
         becomeFollower(state, state.term, NONE);

@@ -280,6 +280,8 @@ export type Input =
   | { readonly type: "campaign" }
   /** Makes the commit index durable now. Otherwise it is written with the next entries. */
   | { readonly type: "recordCommit" }
+  /** Outvotes a member that has an ID from another history. The leader must just have confirmed its quorum. */
+  | { readonly type: "foreignMember"; readonly member: MemberId }
   /** Continues as a member that no configuration has named yet. The old ID must be removed or dismissed. */
   | { readonly type: "takeNewId"; readonly id: MemberId };
 

@@ -5,6 +5,7 @@ import { NONE } from "../../raft/types.ts";
 import type { Meeting, Peer } from "../../transport/transport.ts";
 import type { MemberHost } from "../member/member-host.ts";
 import { idsOf } from "../member/notes.ts";
+import { knowsRemoval } from "../member/startup-checks.ts";
 import type { Replica } from "../replica/replica.ts";
 import { Autopilot } from "./autopilot.ts";
 import { ClusterTracker, Seniority } from "./clusters.ts";
@@ -192,7 +193,7 @@ export class Joining {
     if (replica === undefined) return undefined;
     const { machine } = replica;
     if (clusterId === "" && seen !== "" && machine.isRemoved(seen)) return "restored";
-    if (machine.isRemoved(id)) return machine.departures.some((each) => each.id === id) ? "released" : "expelled";
+    if (knowsRemoval(replica, id)) return machine.departures.some((each) => each.id === id) ? "released" : "expelled";
     const isDeparting = intent === "closing" || intent === "leaving";
     return isDeparting && this.#mayGo(id, own) ? "irreplaceable" : undefined;
   }

@@ -5,7 +5,8 @@ import type { ProbeResponse } from "../../transport/transport.ts";
 import type { BootstrapPeer } from "./member-options.ts";
 import type { Notes } from "./notes.ts";
 import { checkPeriodically } from "./periodic.ts";
-import { isWaiting } from "../replica/additions.ts";
+import { isKnown, isWaiting } from "../replica/additions.ts";
+import { comparesHistories } from "../replica/outbox.ts";
 import type { Replica } from "../replica/replica.ts";
 
 /** Interval between probes of unresponsive members. */
@@ -39,28 +40,51 @@ export class Repair {
     for (const peer of status.peers) {
       const member = members.find(({ id }) => id === peer.id);
       if (peer.id === memberId || peer.active || member === undefined) continue;
-      this.#ifWaiting(member.name, ({ state, formerId }) => {
-        // A learner that was just added is waiting too, so it is replaced only if it has set its data aside.
-        if (!peer.learner || (state === "member" && formerId === peer.id)) this.#remove(member);
+      this.#probe(member.name, (response) => {
+        if (!this.#hasGivenUpId(response)) this.#outvoteIfForeign(response);
+        // A learner that was just added may be empty too, so it is replaced only if it has taken another ID since.
+        else if (!peer.learner || (response.state === "member" && response.memberId !== member.drawnId))
+          this.#remove(member);
       });
     }
     for (const { id, name } of new Map(machine.departures.map((each) => [each.name, each])).values()) {
       if (members.some((member) => member.name === name)) continue;
-      this.#ifWaiting(name, ({ formerId }, peerUrls) => {
+      this.#probe(name, (response, peerUrls) => {
+        const { formerId } = response;
+        if (!this.#hasGivenUpId(response)) this.#outvoteIfForeign(response);
         // Do not add the member again if an administrator has since removed it under a later ID.
-        if (formerId === id || !machine.isRemoved(formerId)) this.#add(name, peerUrls);
+        else if (formerId === id || !machine.isRemoved(formerId)) this.#add(name, peerUrls);
       });
     }
   }
 
   /** The damage may have hidden or changed the former ID, so the name and the address identify the member. */
-  #ifWaiting(name: string, then: (response: ProbeResponse, peerUrls: readonly string[]) => void): void {
+  #probe(name: string, then: (response: ProbeResponse, peerUrls: readonly string[]) => void): void {
     const peerUrls = this.#urls.get(name);
     if (peerUrls === undefined) return;
     this.#replica.transport.probe(peerUrls, (_error, response) => {
-      const { stopped, inOffice, machine } = this.#replica;
-      if (stopped || !inOffice || this.#busy || response === undefined || !isWaiting(machine, response)) return;
-      if (response.memberName === name && response.formerId !== NONE) then(response, peerUrls);
+      const { stopped, inOffice } = this.#replica;
+      if (!stopped && inOffice && !this.#busy && response?.memberName === name) then(response, peerUrls);
+    });
+  }
+
+  #hasGivenUpId(response: ProbeResponse): boolean {
+    return response.formerId !== NONE && isWaiting(this.#replica.machine, response);
+  }
+
+  /**
+   * A disk snapshot may have an ID that was assigned in a history which the cluster has since lost. The leader sends
+   * nothing to that ID, so their marks may never show the conflict, but the ID itself proves it.
+   */
+  #outvoteIfForeign({ clusterId, memberId, memberName, members }: ProbeResponse): void {
+    const replica = this.#replica;
+    // An addition that the member has not applied may never have been committed.
+    if (clusterId !== replica.machine.clusterId || members.every(({ name }) => name !== memberName)) return;
+    const isForeign = (): boolean => !isKnown(replica.machine, memberId);
+    if (!isForeign() || !comparesHistories(replica.transport, memberId)) return;
+    // A leader that was deposed without noticing would lack the IDs that were assigned since.
+    replica.barrier(REQUEST_TIMEOUT_MS, ({ ok }) => {
+      if (ok && isForeign()) replica.step({ type: "foreignMember", member: memberId });
     });
   }
 

@@ -2,7 +2,7 @@ import { isVersionRejection } from "../../codec/handshake.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Member } from "../../machine/commands.ts";
 import type { Machine } from "../../machine/machine.ts";
-import { NONE } from "../../raft/types.ts";
+import { type MemberId, NONE } from "../../raft/types.ts";
 import type { ProbeResponse } from "../../transport/transport.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import { type Done, failed, succeeded } from "../settled.ts";
@@ -57,8 +57,12 @@ export function findNewcomer(
 /** Whether a process waits to be added: it is empty, or has this cluster's data under an ID that no member has had. */
 export function isWaiting(machine: Machine, { state, clusterId, memberId, formerId }: ProbeResponse): boolean {
   if (state !== "member") return state === "empty";
-  const isKnown = machine.isRemoved(memberId) || machine.members().some(({ id }) => id === memberId);
-  return clusterId === machine.clusterId && formerId !== NONE && !isKnown;
+  return clusterId === machine.clusterId && formerId !== NONE && !isKnown(machine, memberId);
+}
+
+/** Whether a current or former member has this ID. */
+export function isKnown(machine: Machine, memberId: MemberId): boolean {
+  return machine.isRemoved(memberId) || machine.members().some(({ id }) => id === memberId);
 }
 
 function rejectProbed(

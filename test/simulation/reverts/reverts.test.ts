@@ -24,3 +24,12 @@ test("the same seed gives the same reverts, with a client that reconnects", asyn
   const options = { settings: { nodes: 1, reverts: { followers: 2, rounds: 1 } } };
   expect(await new Reverts("replay", options).run()).toEqual(await new Reverts("replay", options).run());
 });
+
+test.each([
+  ["10008", "a replica of a lost history does not make a voter give up its ID"],
+  ["10181", "a learner with an ID from a lost history is repaired"],
+  ["10208", "a learner that takes another ID is replaced"],
+  ["10449", "a voter with an ID from a lost history is repaired after the log was compacted"],
+])("seed %s: %s", async (seed) => {
+  expect((await new Reverts(seed, {}).run()).counts["no majority has one history"]).toBeUndefined();
+});

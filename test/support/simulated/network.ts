@@ -77,6 +77,10 @@ export class SimNetwork {
     this.#listening.set(address, transport);
   }
 
+  get transports(): SimTransport[] {
+    return [...this.#listening.values()];
+  }
+
   at(address: string): SimTransport | undefined {
     return this.#listening.get(address);
   }
@@ -247,7 +251,7 @@ export class SimTransport implements Transport {
 
   send(to: string, chunks: readonly Uint8Array[]): boolean {
     const peer = this.#urls.get(to) ?? { id: to, name: "", urls: [] };
-    const address = peer.urls[0] ?? this.#heardFrom.get(to);
+    const address = peer.urls[0] ?? this.#heardFrom.get(to) ?? this.#dialedFrom(to);
     if (address === undefined || this.identity.clusterId === "") return false;
     const frame = Buffer.concat(chunks);
     const sender = this.identity;
@@ -267,6 +271,13 @@ export class SimTransport implements Transport {
       });
     });
     return true;
+  }
+
+  /** Returns the address of a member that has this one among its peers. It has connected, even if it sends nothing. */
+  #dialedFrom(member: string): string | undefined {
+    const { memberId } = this.identity;
+    return this.network.transports.find((each) => each.identity.memberId === member && each.#urls.has(memberId))
+      ?.address;
   }
 
   protocolVersion(): number {
