@@ -26,6 +26,15 @@ const CHECKS_PER_TIMEOUT = 5;
 const MARGIN = 1 / 4;
 /** The number of intervals that a new connection to the current member may take to pass its probe. */
 const REVISIT_INTERVALS = 2;
+/** Requests with the same timeout that begin within this time share one timer. */
+const SHARED_MS = 5;
+
+/** Each of its `holders` disposes it once. */
+interface Guard extends Disposable {
+  readonly timeoutMs: number;
+  readonly begunAt: number;
+  holders: number;
+}
 
 interface Check {
   readonly connection: MemberConnection;
@@ -42,18 +51,30 @@ export class Failover {
   readonly #link: FailoverLink;
   #servedAt = -Infinity;
   #check: Check | undefined;
+  #lastGuard: Guard | undefined;
 
   constructor(link: FailoverLink) {
     this.#link = link;
   }
 
   /** Records that the current member has completed a request that needs a quorum. */
-  served(): void {
-    this.#servedAt = performance.now();
+  served(now = performance.now()): void {
+    this.#servedAt = now;
   }
 
-  /** Checks the current member whenever it has been quiet for a share of the timeout, until the result is disposed. */
-  guard(timeoutMs: number): Disposable {
+  /**
+   * Checks the current member whenever it has been quiet for a share of the timeout, until the result is disposed.
+   * Dispose it only once.
+   */
+  guard(timeoutMs: number, now = performance.now()): Disposable {
+    const last = this.#lastGuard;
+    if (last?.timeoutMs !== timeoutMs || last.holders === 0 || now - last.begunAt > SHARED_MS)
+      return (this.#lastGuard = this.#startGuard(timeoutMs, now));
+    last.holders += 1;
+    return last;
+  }
+
+  #startGuard(timeoutMs: number, begunAt: number): Guard {
     let intervalMs = Math.ceil(Math.max(INTERVAL_MS_MIN, Math.min(timeoutMs / CHECKS_PER_TIMEOUT, INTERVAL_MS_MAX)));
     let timer: ReturnType<typeof setTimeout> | undefined;
     const wait = (ms: number): void => inBackground((timer = setTimeout(onDue, ms)));
@@ -71,7 +92,12 @@ export class Failover {
     };
     wait(intervalMs);
     return {
-      [Symbol.dispose]() {
+      timeoutMs,
+      begunAt,
+      holders: 1,
+      [Symbol.dispose](this: Guard) {
+        this.holders -= 1;
+        if (this.holders > 0) return;
         clearTimeout(timer);
         timer = undefined;
       },

@@ -99,73 +99,80 @@ export class SessionLink {
    */
   async request(request: SessionRequest, options: BackendOptions): Promise<ResponseMessage> {
     const { signal, timeoutMs = this.#options.timeoutMs } = options;
-    using deadline = new Deadline(timeoutMs, signal);
-    using attempts = new Attempts(request, options, this.#writeSession);
-    using _guard = this.guard(timeoutMs);
+    const deadline = new Deadline(timeoutMs, signal);
+    const attempts = new Attempts(request, options, this.#writeSession);
     const begunAt = performance.now();
+    const guard = this.#failover?.guard(timeoutMs, begunAt);
     // A member reports its status whatever history it has, so the client does not rely on that revision.
     const isStatus = request.type === "status";
     let last: ConcordError | undefined;
-    for (let failures = 0; ; failures += 1) {
-      if (failures > 0) await this.#pause(deadline, failures, attempts, last);
-      const atHand = isStatus ? this.#connected : this.current;
-      const connection = await (atHand ?? this.#connection(deadline, attempts, last, isStatus));
-      while (last?.code === "CONCORD_NO_LEADER" && deadline.leftMs < retryBudgetMs(timeoutMs))
-        await this.#pause(deadline, 0, attempts, last);
-      // This request cannot fail over once it is sent, so first check that the member is serving requests.
-      if (this.#failover !== undefined && attempts.isUnsafeIfLate) {
-        const probedAt = performance.now();
-        const outage = await deadline.race(outageOf(connection)).catch(() => undefined);
-        if (outage !== undefined) {
-          last = outage;
-          if (RETRY_ELSEWHERE.has(outage.code)) this.leave(connection, outage);
-          else this.#stuck(connection, probedAt);
+    // The bundler's replacement for `using` would cost a few percent of a read.
+    try {
+      for (let failures = 0; ; failures += 1) {
+        if (failures > 0) await this.#pause(deadline, failures, attempts, last);
+        const atHand = isStatus ? this.#connected : this.current;
+        const connection = await (atHand ?? this.#connection(deadline, attempts, last, isStatus));
+        while (last?.code === "CONCORD_NO_LEADER" && deadline.leftMs < retryBudgetMs(timeoutMs))
+          await this.#pause(deadline, 0, attempts, last);
+        // This request cannot fail over once it is sent, so first check that the member is serving requests.
+        if (this.#failover !== undefined && attempts.isUnsafeIfLate) {
+          const probedAt = performance.now();
+          const outage = await deadline.race(outageOf(connection)).catch(() => undefined);
+          if (outage !== undefined) {
+            last = outage;
+            if (RETRY_ELSEWHERE.has(outage.code)) this.leave(connection, outage);
+            else this.#stuck(connection, probedAt);
+            continue;
+          }
+        }
+        attempts.check(deadline, this.cluster.restores);
+        const sent = connection.request(failures === 0 ? request : withRestOfWait(request, begunAt), () => {
+          if (deadline.error !== undefined) return undefined;
+          const leftMs = Math.max(1, Math.min(deadline.leftMs, timeoutMs, REQUEST_TIMEOUT_MAX_MS));
+          return attempts.next(leftMs, this.cluster.revisionSeen);
+        });
+        const sentAt = performance.now();
+        let outcome;
+        try {
+          outcome = await deadline.race(sent.outcome);
+        } catch (error) {
+          connection.cancel(sent.id);
+          if (signal?.aborted !== true) this.#stuck(connection, sentAt);
+          throw attempts.failure(reasonOf(error, last));
+        }
+        if (outcome?.type === "answer") {
+          if (!isStatus) this.cluster.saw(outcome.revision);
+          if (options.level !== "eventual") {
+            this.#doneAt = performance.now();
+            this.#stuckSince = undefined;
+          }
+          if ((options.level ?? "strong") === "strong" && !isStatus) this.#failover?.served(this.#doneAt);
+          return outcome;
+        }
+        if (outcome === undefined) {
+          const lost = new ConcordError("CONCORD_UNREACHABLE", `The session with ${connection.url} ended`);
+          if (!attempts.lost(lost, this.#abandoned.has(connection))) throw attempts.failure(lost);
+          last = lost;
           continue;
         }
+        const error = errorOf(outcome);
+        last = error;
+        attempts.rejected(error);
+        if (error.outcome === "unknown" && attempts.repeatable) continue;
+        // A member closes a session whose credential was revoked. Reconnecting shows whether the client has another.
+        if (isRejection(error.code) && !connection.open) continue;
+        // The member already waited for bootstrap, and a retry would time out. This error names the missing members.
+        if (error.code === "CONCORD_FOUNDING" && deadline.leftMs < performance.now() - sentAt)
+          throw attempts.failure(error);
+        if (attempts.dropsDeduplication(error)) failures -= 1;
+        else if (RETRY_ELSEWHERE.has(error.code)) this.leave(connection, error);
+        else if (RETRY_ANYWHERE.has(error.code)) this.#stuck(connection, sentAt);
+        else throw attempts.failure(error);
       }
-      attempts.check(deadline, this.cluster.restores);
-      const sent = connection.request(failures === 0 ? request : withRestOfWait(request, begunAt), () => {
-        if (deadline.error !== undefined) return undefined;
-        const leftMs = Math.max(1, Math.min(deadline.leftMs, timeoutMs, REQUEST_TIMEOUT_MAX_MS));
-        return attempts.next(leftMs, this.cluster.revisionSeen);
-      });
-      const sentAt = performance.now();
-      let outcome;
-      try {
-        outcome = await deadline.race(sent.outcome);
-      } catch (error) {
-        connection.cancel(sent.id);
-        if (signal?.aborted !== true) this.#stuck(connection, sentAt);
-        throw attempts.failure(reasonOf(error, last));
-      }
-      if (outcome?.type === "answer") {
-        if (!isStatus) this.cluster.saw(outcome.revision);
-        if (options.level !== "eventual") {
-          this.#doneAt = performance.now();
-          this.#stuckSince = undefined;
-        }
-        if ((options.level ?? "strong") === "strong" && !isStatus) this.#failover?.served();
-        return outcome;
-      }
-      if (outcome === undefined) {
-        const lost = new ConcordError("CONCORD_UNREACHABLE", `The session with ${connection.url} ended`);
-        if (!attempts.lost(lost, this.#abandoned.has(connection))) throw attempts.failure(lost);
-        last = lost;
-        continue;
-      }
-      const error = errorOf(outcome);
-      last = error;
-      attempts.rejected(error);
-      if (error.outcome === "unknown" && attempts.repeatable) continue;
-      // A member closes a session whose credential was revoked. Reconnecting shows whether the client has another.
-      if (isRejection(error.code) && !connection.open) continue;
-      // The member already waited for bootstrap, and a retry would time out. This error names the missing members.
-      if (error.code === "CONCORD_FOUNDING" && deadline.leftMs < performance.now() - sentAt)
-        throw attempts.failure(error);
-      if (attempts.dropsDeduplication(error)) failures -= 1;
-      else if (RETRY_ELSEWHERE.has(error.code)) this.leave(connection, error);
-      else if (RETRY_ANYWHERE.has(error.code)) this.#stuck(connection, sentAt);
-      else throw attempts.failure(error);
+    } finally {
+      guard?.[Symbol.dispose]();
+      attempts[Symbol.dispose]();
+      deadline[Symbol.dispose]();
     }
   }
 
