@@ -29,7 +29,8 @@ export interface OperatorFlags {
 
 /** Either the flags to run with, or the exit code after printing the help, the version or an error. */
 export type ParsedFlags =
-  { readonly type: "run"; readonly flags: OperatorFlags } | { readonly type: "exit"; readonly code: number };
+  | { readonly type: "run"; readonly flags: OperatorFlags }
+  | { readonly type: "exit"; readonly code: number };
 
 const LOG_LEVELS = ["trace", "debug", "info", "warn", "error", "fatal"];
 /** sysexits.h EX_USAGE. */

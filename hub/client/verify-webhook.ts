@@ -4,7 +4,8 @@ import type { MessageEvent } from "../history/model/schema.ts";
 
 /** The headers of a `Request`, or those of Node.js and Express. */
 export type WebhookHeaders =
-  { get(name: string): string | null } | Readonly<Record<string, string | readonly string[] | undefined>>;
+  | { get(name: string): string | null }
+  | Readonly<Record<string, string | readonly string[] | undefined>>;
 
 /** An event with its `webhook-id`, which is the same for every attempt to deliver it. */
 export type WebhookEvent<Event = MessageEvent> = Event & { id: string };

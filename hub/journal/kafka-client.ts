@@ -28,7 +28,8 @@ export interface KafkaAccess {
   readonly topic: string;
   readonly tls?: ConnectionOptions | undefined;
   readonly sasl?:
-    { mechanism: "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512"; username: string; password: string } | undefined;
+    | { mechanism: "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512"; username: string; password: string }
+    | undefined;
 }
 
 export type Metadata = metadataV12.MetadataResponse;

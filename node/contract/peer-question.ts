@@ -23,7 +23,8 @@ export function peerQuestion<Q extends TSchema, R extends TSchema>(
 
 /** `unsupported`: the member's release does not know the query. `silent`: no valid reply arrived in time. */
 export type PeerReply<Reply> =
-  { readonly type: "replied"; readonly body: Reply } | { readonly type: "unsupported" | "silent" };
+  | { readonly type: "replied"; readonly body: Reply }
+  | { readonly type: "unsupported" | "silent" };
 
 /** Queries between the members of a cluster. They need no leader, and may be lost. */
 export interface Peers {

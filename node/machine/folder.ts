@@ -18,7 +18,8 @@ export interface FolderRead {
 }
 
 export type FolderEntry =
-  ({ readonly type: "folder"; readonly prefix: Bytes } & Usage) | { readonly type: "key"; readonly row: KeyValue };
+  | ({ readonly type: "folder"; readonly prefix: Bytes } & Usage)
+  | { readonly type: "key"; readonly row: KeyValue };
 
 export interface FolderPage extends Usage {
   readonly entries: readonly FolderEntry[];

@@ -61,7 +61,8 @@ export class Machine {
   #wallTimeMs = 0;
   #version = 1;
   #current:
-    { readonly context: EntryContext; readonly command: Command; work: Sliced<Outcome> | undefined } | undefined;
+    | { readonly context: EntryContext; readonly command: Command; work: Sliced<Outcome> | undefined }
+    | undefined;
   readonly #deferred = new DeferredReads();
   readonly #budget = new Budget(undefined, this.#deferred);
   /** Changes up to these epochs are in the checkpoint. */

@@ -141,7 +141,8 @@ export interface Watch {
   /** Requests an `onWake` call once all current changes have been examined, even if none matches this watch. */
   callWhenSeen(): void;
   readonly end:
-    undefined | { readonly reason: "cancelled" | "compacted" | "stopped"; readonly compactRevision: number };
+    | undefined
+    | { readonly reason: "cancelled" | "compacted" | "stopped"; readonly compactRevision: number };
   cancel(): void;
 }
 

@@ -2,7 +2,8 @@ import { ConcordError, type ErrorCode } from "../../common/errors.ts";
 
 /** The result of an operation. The runtime uses completion callbacks, so that a simulator can order them. */
 export type Settled<T> =
-  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: ConcordError };
+  | { readonly ok: true; readonly value: T }
+  | { readonly ok: false; readonly error: ConcordError };
 
 export type Done<T> = (result: Settled<T>) => void;
 

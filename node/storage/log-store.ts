@@ -19,7 +19,8 @@ export interface RecoveredLog {
   readonly entries: readonly Entry[];
   /** `torn` means that an incomplete, unacknowledged group at this position was discarded. */
   readonly tail:
-    { readonly type: "clean" } | { readonly type: "torn"; readonly segment: string; readonly offset: number };
+    | { readonly type: "clean" }
+    | { readonly type: "torn"; readonly segment: string; readonly offset: number };
 }
 
 /** Names the checkpoint that a restart begins with. */

@@ -76,7 +76,9 @@ export function respondToHello(
 
 /** The dialling side's decision on a handshake response. */
 export type Decision =
-  { readonly type: "accepted" } | { readonly type: "removed" } | { readonly type: "refused"; readonly reason: string };
+  | { readonly type: "accepted" }
+  | { readonly type: "removed" }
+  | { readonly type: "refused"; readonly reason: string };
 
 /**
  * Checks the response to a session's hello: it must come from the member that was dialled.

@@ -12,7 +12,12 @@ export type Action = SupportingAction | DecisiveAction;
 
 /** A plan can have several of these, because they cannot disrupt a running member. */
 export type SupportingAction =
-  ApplyAction | IssueCaAction | IssueLeavesAction | CopyClientSecretAction | LabelPodAction | AdoptAction;
+  | ApplyAction
+  | IssueCaAction
+  | IssueLeavesAction
+  | CopyClientSecretAction
+  | LabelPodAction
+  | AdoptAction;
 
 /** A plan has at most one of these, because they change membership, leadership, pods, volumes or history. */
 export type DecisiveAction =

@@ -310,7 +310,8 @@ export interface MemberReport {
   readonly isRolledBack?: boolean;
   /** Present on both sides of a conflict between members. `peers` has names, or IDs if the names are unknown. */
   readonly divergence?:
-    { readonly cause: string; readonly peers: readonly string[]; readonly isServing: boolean } | undefined;
+    | { readonly cause: string; readonly peers: readonly string[]; readonly isServing: boolean }
+    | undefined;
   /** The `diverged-*` and `damaged-*` folders in its data directory. */
   readonly setAside?: readonly string[] | undefined;
   /** The IDs that a leader has removed by itself, to add their members again under new ones. */

@@ -93,9 +93,7 @@ export const act = (reason: StepReason, message: string, action: DecisiveAction)
 export const wait = (reason: StepReason, message: string): WaitStep => ({ type: "wait", reason, message });
 
 /** Returns the step's reason and message for a condition, if its Job cannot start. */
-export const obstacleIn = (
-  step: Step | undefined,
-): { readonly reason: string; readonly message: string } | undefined =>
+export const obstacleIn = (step: Step | undefined): { readonly reason: string; readonly message: string } | undefined =>
   step !== undefined && "obstacle" in step ? { reason: step.obstacle, message: step.message } : undefined;
 
 export const held = (reason: HeldReason, message: string): HeldStep => ({ type: "held", reason, message });

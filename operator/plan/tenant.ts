@@ -31,7 +31,8 @@ export interface ObservedTenants {
 }
 
 export type TenantAction =
-  { readonly type: "markTenant" } | { readonly type: "putTenant"; readonly limits: Limits; readonly ifEpoch: number };
+  | { readonly type: "markTenant" }
+  | { readonly type: "putTenant"; readonly limits: Limits; readonly ifEpoch: number };
 
 export interface TenantOutcome extends Outcome {
   /** Present if the cluster has the tenant as specified. */

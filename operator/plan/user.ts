@@ -31,7 +31,8 @@ export interface ObservedUser {
   readonly outside: { readonly index: number; readonly prefix: string } | undefined;
   /** The user with this name in the cluster. */
   readonly stored:
-    { readonly roles: readonly string[]; readonly subjects: readonly string[]; readonly disabled: boolean } | undefined;
+    | { readonly roles: readonly string[]; readonly subjects: readonly string[]; readonly disabled: boolean }
+    | undefined;
   /** IDs of the user's tokens that the operator created. */
   readonly tokens: readonly string[];
   /** IDs of tokens with an expiry. The operator never sets one, so these were rotated manually. */

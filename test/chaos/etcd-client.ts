@@ -23,7 +23,8 @@ export interface Listing {
 }
 
 export type TxnOperation =
-  { readonly put: string; readonly value: string; readonly lease?: bigint } | { readonly deletePrefix: string };
+  | { readonly put: string; readonly value: string; readonly lease?: bigint }
+  | { readonly deletePrefix: string };
 
 export interface EndpointStatus {
   readonly memberId: string;

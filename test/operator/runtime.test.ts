@@ -232,7 +232,8 @@ describe("LeaderElector", () => {
   const holder = () =>
     (
       server.storage.get({ resource: "coordination.k8s.io/leases", namespace: "ns", name: "lease" })?.["spec"] as
-        { holderIdentity?: string } | undefined
+        | { holderIdentity?: string }
+        | undefined
     )?.holderIdentity;
 
   test("one replica leads at a time, and a released lease is acquired immediately", async () => {

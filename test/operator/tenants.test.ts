@@ -34,7 +34,8 @@ const change = (address: Address, spec: JsonObject) => fake.server.storage.patch
 function status(address: Address) {
   const object = fake.server.storage.get(address);
   const found = object?.["status"] as
-    { observedGeneration: number; conditions: { reason: string }[]; usage?: object } | undefined;
+    | { observedGeneration: number; conditions: { reason: string }[]; usage?: object }
+    | undefined;
   return found?.observedGeneration === object?.metadata["generation"] ? found : undefined;
 }
 

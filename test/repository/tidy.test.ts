@@ -77,7 +77,7 @@ test("the top level has only the expected folders and files", () => {
     "CONTRIBUTING.md",
     "SECURITY.md",
   ];
-  const tools = [".gitignore", ".dockerignore", ".prettierignore", ".editorconfig", ".gitattributes"];
+  const tools = [".gitignore", ".dockerignore", ".oxfmtrc.jsonc", ".editorconfig", ".gitattributes"];
   expect([...top].sort()).toEqual([...FOLDERS, ...files, ...tools].sort());
 });
 
@@ -251,7 +251,6 @@ const TOOLS: Readonly<Record<string, string>> = {
   typescript: "for a generator and a test that parse TypeScript",
   "typescript-7": "builds and checks, in a fifth of the time",
   "oxlint-tsgolint": "runs the lint rules that need types",
-  prettier: "formats",
   rolldown: "bundles the executable and the library",
   "swagger-ui-dist": "the build copies its files",
 };

@@ -2,7 +2,7 @@ import { Agent as PlainAgent, request as plainRequest } from "node:http";
 import { Agent as SecureAgent, request as secureRequest } from "node:https";
 import { createSecureContext } from "node:tls";
 import { credentials, type ServiceError } from "@grpc/grpc-js";
-import { format } from "prettier";
+import { format } from "oxfmt";
 import { afterAll, expect, test } from "vitest";
 import { GATEWAY_PATHS, gatewayRoute } from "../../node/api/gateway/routes.ts";
 import { ENDPOINT_GROUPS } from "../../node/api/http/endpoints.ts";
@@ -301,6 +301,6 @@ test("ACCESS.md lists who may do what in every API [C49] [C50] [C54]", async () 
       apis.map(({ off }) => off),
     ),
   ].join("\n");
-  const page = await format(text, { parser: "markdown", printWidth: 120 });
+  const { code: page } = await format("ACCESS.md", text, { printWidth: 120 });
   await expect(page).toMatchFileSnapshot("../../node/api/ACCESS.md");
 });

@@ -23,7 +23,8 @@ export const SMALL_LOG: WalOptions = {
 
 /** One request that a node makes to its log. */
 export type LogOperation =
-  { readonly type: "append"; readonly group: LogGroup } | { readonly type: "release"; readonly index: number };
+  | { readonly type: "append"; readonly group: LogGroup }
+  | { readonly type: "release"; readonly index: number };
 
 /** A reference model of a log's content, built on plain arrays. */
 export class LogModel {

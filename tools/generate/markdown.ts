@@ -1,4 +1,4 @@
-/** Builds Markdown in Prettier's format, using lists with short lines that also read well as plain text. */
+/** Builds Markdown as the formatter would, using lists with short lines that also read well as plain text. */
 
 const WIDTH = 120;
 

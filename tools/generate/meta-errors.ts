@@ -22,7 +22,7 @@ function resultOf(reaction: Reaction): string {
 const entryText = (entry: string): string =>
   entry.replace("-", " to ").replace(/^\//, "any/").replace(/\/$/, " without a subcode");
 
-/** Formats a table as Prettier does. */
+/** Formats a table as the formatter does. */
 function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const widths = head.map((title, at) => Math.max(title.length, ...rows.map((row) => row[at]?.length ?? 0)));
   const line = (cells: readonly string[]) =>

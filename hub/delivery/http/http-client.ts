@@ -31,7 +31,8 @@ type Fields = Record<string, string | undefined>;
 export interface CallContext {
   /** Its `headers` have names in lower case, and are sent only to its `origin`. */
   readonly account?:
-    { readonly origin: string | undefined; readonly headers: Readonly<Record<string, string>> } | undefined;
+    | { readonly origin: string | undefined; readonly headers: Readonly<Record<string, string>> }
+    | undefined;
   readonly openFile?: ((id: string) => Promise<Download>) | undefined;
   readonly signal?: AbortSignal | undefined;
   /** Returns a redirect as a response, for a caller that follows it. */

@@ -58,7 +58,10 @@ export type MergePatch<T> = T extends readonly unknown[] | Date
   : T extends object
     ? {
         readonly [K in keyof T]?:
-          MergePatch<T[K]> | (undefined extends T[K] ? null : never) | RecordNull<K> | undefined;
+          | MergePatch<T[K]>
+          | (undefined extends T[K] ? null : never)
+          | RecordNull<K>
+          | undefined;
       }
     : T;
 

@@ -31,7 +31,9 @@ import { warnOnce } from "./warnings.ts";
 
 /** Selects one key, all keys with a prefix, or the range from `from` (inclusive) to `to` (exclusive). */
 export type Selection =
-  { readonly key: Bytes } | { readonly prefix: Bytes } | { readonly from: Bytes; readonly to: Bytes };
+  | { readonly key: Bytes }
+  | { readonly prefix: Bytes }
+  | { readonly from: Bytes; readonly to: Bytes };
 
 /** Options for a put. */
 export interface PutOptions {

@@ -17,7 +17,8 @@ export interface StandardSchema<Output, Input = unknown> {
 }
 
 type StandardResult<Output> =
-  { readonly value: Output; readonly issues?: undefined } | { readonly issues: readonly StandardIssue[] };
+  | { readonly value: Output; readonly issues?: undefined }
+  | { readonly issues: readonly StandardIssue[] };
 
 interface StandardIssue {
   readonly message: string;

@@ -11,7 +11,14 @@ import { type MemberId, NONE } from "../../raft/types.ts";
  * - `learner`: not empty if it gave up `former-id` as a learner, so that it does not request a vote.
  */
 export type Note =
-  "revision-ages" | "diverged" | "learner" | "quota" | "former-id" | "seen-cluster" | "member-id" | "superseded";
+  | "revision-ages"
+  | "diverged"
+  | "learner"
+  | "quota"
+  | "former-id"
+  | "seen-cluster"
+  | "member-id"
+  | "superseded";
 
 /** Lines of text that a member keeps outside its log, so that older releases still read the log. */
 export interface Notes {

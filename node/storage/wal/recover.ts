@@ -44,7 +44,9 @@ export interface RecoveredFiles {
 }
 
 export type RecoverResult =
-  { readonly type: "empty" } | { readonly type: "damaged"; readonly damage: LogDamage } | RecoveredFiles;
+  | { readonly type: "empty" }
+  | { readonly type: "damaged"; readonly damage: LogDamage }
+  | RecoveredFiles;
 
 /**
  * Recovers a log without modifying the disk.

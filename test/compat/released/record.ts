@@ -179,8 +179,7 @@ await recordJoining(program, recorder, join(work, "joining"));
 await recordOperator();
 await recordHub(program, recorder, join(work, "hub"));
 writeFileSync(release.path("release.json"), JSON.stringify({ version, commit, machineVersion }));
-const prettier = ["--config", "tools/lint/prettier.json", "--write", release.path()];
-execFileSync("node_modules/.bin/prettier", prettier, {
+execFileSync("node_modules/.bin/oxfmt", [release.path()], {
   cwd: resolve(import.meta.dirname, "../../.."),
   stdio: "inherit",
 });

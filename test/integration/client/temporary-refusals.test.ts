@@ -152,8 +152,7 @@ test.concurrent("the OpenFeature provider loads its flags after every temporary 
     await expect(provider.initialize()).rejects.toMatchObject({ code });
     await until(async () => (await provider.resolveBooleanEvaluation("on", false, {})).value);
     await provider.onClose();
-  }),
-);
+  }));
 
 test.concurrent("a waiting candidate outlasts every temporary error, also after it has lost its lease", () =>
   forEachError(async (code, name, signal) => {
@@ -165,8 +164,7 @@ test.concurrent("a waiting candidate outlasts every temporary error, also after 
       ["campaign", code],
     ]);
     await (await store.campaign(name, "", { signal })).resign();
-  }),
-);
+  }));
 
 test.concurrent("a full store rejects a new candidate", async () => {
   const store = new RefusingStore([["campaign", "CONCORD_NO_SPACE"]]);
