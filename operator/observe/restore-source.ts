@@ -2,7 +2,7 @@ import type { BackupDestination, RestoreSource } from "../api/v1alpha1/backup.ts
 import type { ClusterInfo, Restoration } from "../plan/observed.ts";
 import { RESTORE_BY_PATH } from "../plan/backups/backup-record.ts";
 import { hasSucceeded } from "../plan/backups/finite.ts";
-import { conditionOf } from "../plan/status/status.ts";
+import { conditionOf } from "../plan/status/condition-list.ts";
 import { locationOf } from "../resources/destination.ts";
 import { continuousLocation } from "../resources/shipper.ts";
 import { objectKey } from "../runtime/kubernetes-object.ts";

@@ -3,7 +3,7 @@ import { NOW, raftId, runningCluster } from "../../test/support/operator/observe
 import { isDecisive } from "./actions.ts";
 import type { MemberReport, Observed } from "./observed.ts";
 import { plan } from "./plan.ts";
-import { conditionOf } from "./status/status.ts";
+import { conditionOf } from "./status/condition-list.ts";
 
 const reported = (observed: Observed, type: string): string => {
   const condition = conditionOf(plan(observed, NOW).status.conditions, type);

@@ -6,7 +6,7 @@ import { Store } from "../runtime/store.ts";
 import type { ConcordOperationSpec, ConcordOperationStatus } from "../api/v1alpha1/operation.ts";
 import type { HashReport, Observed, OperationInfo } from "./observed.ts";
 import { plan, type Plan } from "./plan.ts";
-import { conditionOf } from "./status/status.ts";
+import { conditionOf } from "./status/condition-list.ts";
 
 function operation(
   task: Omit<ConcordOperationSpec, "clusterRef">,

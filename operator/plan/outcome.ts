@@ -1,7 +1,7 @@
 /** The result of reconciling a ConcordUser or ConcordTenant, and the conditions derived from it. */
 import type { ConditionValue } from "../api/v1alpha1/conditions.ts";
 import type { Condition } from "../api/v1alpha1/parts.ts";
-import { conditionOf, withTransitionTimes } from "./status/status.ts";
+import { conditionOf, withTransitionTimes } from "./status/condition-list.ts";
 
 /** A result that needs no further action for now. */
 export interface Outcome {

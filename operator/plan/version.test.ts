@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { NOW, runningCluster } from "../../test/support/operator/observed.ts";
 import { isDecisive } from "./actions.ts";
 import { plan } from "./plan.ts";
-import { conditionOf } from "./status/status.ts";
+import { conditionOf } from "./status/condition-list.ts";
 import { versionRejection } from "./version.ts";
 
 describe("version-patch, version-minor, version-skip-minor-refused, downgrade-refused: from 1.4.2", () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { conditionOf } from "../../operator/plan/status/status.ts";
+import { conditionOf } from "../../operator/plan/status/condition-list.ts";
 import { LABEL } from "../../operator/resources/labels.ts";
 import { Prng } from "../support/prng.ts";
 import { edit, requestOperation } from "./operator-user.ts";

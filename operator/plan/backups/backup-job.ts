@@ -1,7 +1,7 @@
 import { settingsHash, type BackupPodOptions } from "../../resources/backup-pod.ts";
 import type { Condition } from "../../api/v1alpha1/parts.ts";
 import type { JobInfo, Obstacle } from "../observed.ts";
-import { conditionOf } from "../status/status.ts";
+import { conditionOf } from "../status/condition-list.ts";
 import { isObstacleReason, obstacleText } from "./obstacle.ts";
 
 /** Returns whether a Job cannot start and has outdated settings. Its template is immutable. */

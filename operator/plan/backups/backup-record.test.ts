@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { CLUSTER, CLUSTER_ID, NOW } from "../../../test/support/operator/observed.ts";
 import { ANNOTATION, LABEL } from "../../resources/labels.ts";
 import { type BackupInfo, type BackupPlan, FINALIZER, type ObservedBackup, planBackup } from "./backup.ts";
-import { conditionOf } from "../status/status.ts";
+import { conditionOf } from "../status/condition-list.ts";
 import { recordOf } from "./backup-record.ts";
 
 const NAME = "hourly-100";

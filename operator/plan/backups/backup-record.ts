@@ -8,7 +8,7 @@ import { locationOf, pathOf } from "../../resources/destination.ts";
 import { ANNOTATION } from "../../resources/labels.ts";
 import { compact } from "../../resources/object.ts";
 import type { BackupInfo } from "./backup.ts";
-import { conditionOf } from "../status/status.ts";
+import { conditionOf } from "../status/condition-list.ts";
 import { finiteStatus, isOver, type Outcome } from "./finite.ts";
 
 /** `kubectl apply` stores the whole manifest here, with the status that the API server discards. */

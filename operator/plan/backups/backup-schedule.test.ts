@@ -3,7 +3,7 @@ import { NOW } from "../../../test/support/operator/observed.ts";
 import type { ConcordBackupScheduleSpec } from "../../api/v1alpha1/backup.ts";
 import type { BackupInfo } from "./backup.ts";
 import { type ObservedSchedule, planSchedule } from "./backup-schedule.ts";
-import { conditionOf } from "../status/status.ts";
+import { conditionOf } from "../status/condition-list.ts";
 import { formatTime } from "../time.ts";
 
 const HOUR = 3_600_000;

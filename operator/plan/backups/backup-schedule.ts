@@ -13,7 +13,7 @@ import { type BackupInfo, isNamedBySchedule } from "./backup.ts";
 import { isCopy } from "./backup-record.ts";
 import { hasSucceeded, isOver } from "./finite.ts";
 import type { ObjectIdentity } from "../observed.ts";
-import { conditionOf, withTransitionTimes } from "../status/status.ts";
+import { conditionOf, withTransitionTimes } from "../status/condition-list.ts";
 import { formatTime, parseTime } from "../time.ts";
 
 export interface ScheduleInfo extends ObjectIdentity {

@@ -4,7 +4,7 @@ import { CLUSTER, CLUSTER_ID, NOW } from "../../../test/support/operator/observe
 import type { ConcordBackupSpec, ConcordBackupStatus } from "../../api/v1alpha1/backup.ts";
 import { settingsHash } from "../../resources/backup-pod.ts";
 import { type BackupInfo, FINALIZER, type ObservedBackup, planBackup } from "./backup.ts";
-import { conditionOf } from "../status/status.ts";
+import { conditionOf } from "../status/condition-list.ts";
 
 const S3 = { bucket: "backups", prefix: "prod", credentialsSecretRef: { name: "s3" } };
 const SPEC: ConcordBackupSpec = { clusterRef: { name: "demo" }, destination: { s3: S3 } };

@@ -14,7 +14,7 @@ import { ANNOTATION, LABEL } from "../../resources/labels.ts";
 import { hasEnded, recordOf, RESTORE_BY_PATH, savedText, statusFromRecord, takerOf } from "./backup-record.ts";
 import { finiteStatus, isOver, type Outcome } from "./finite.ts";
 import type { ObjectIdentity, JobInfo } from "../observed.ts";
-import { conditionOf } from "../status/status.ts";
+import { conditionOf } from "../status/condition-list.ts";
 import { formatTime } from "../time.ts";
 
 export interface BackupInfo extends ObjectIdentity {

@@ -6,7 +6,7 @@ import { isDecisive } from "../actions.ts";
 import type { Observed, ShipperInfo, ShipperPod } from "../observed.ts";
 import type { ShipperReport } from "./shipper-report.ts";
 import { plan } from "../plan.ts";
-import { conditionOf } from "../status/status.ts";
+import { conditionOf } from "../status/condition-list.ts";
 import { buildView } from "../view.ts";
 import { mustStopShipper } from "./diverged-backup.ts";
 

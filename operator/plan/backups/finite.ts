@@ -3,7 +3,7 @@ import type { Condition } from "../../api/v1alpha1/parts.ts";
 import type { ConditionValue } from "../../api/v1alpha1/conditions.ts";
 import { compact } from "../../resources/object.ts";
 import type { DeleteObjectAction } from "../actions.ts";
-import { conditionOf, withTransitionTimes } from "../status/status.ts";
+import { conditionOf, withTransitionTimes } from "../status/condition-list.ts";
 
 /** Deletes a Job, so that another with the same name can be created. */
 export const deleteJob = ({ name, uid }: JobInfo, reason: string): DeleteObjectAction => ({

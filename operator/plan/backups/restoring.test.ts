@@ -14,7 +14,7 @@ import {
 } from "../../../test/support/operator/observed.ts";
 import { type GrantBootstrapAction, isDecisive } from "../actions.ts";
 import { plan, type Plan } from "../plan.ts";
-import { conditionOf } from "../status/status.ts";
+import { conditionOf } from "../status/condition-list.ts";
 
 const SOURCE = { destination: { volume: { claimName: "nas" } }, location: "/backups/x.snap.zst" };
 

@@ -4,7 +4,7 @@ import { canonicalJson } from "../../resources/hash.ts";
 import { type ClusterName, objectUid } from "../../resources/names.ts";
 import { isOver } from "../backups/finite.ts";
 import type { OperationInfo } from "../observed.ts";
-import { conditionOf } from "../status/status.ts";
+import { conditionOf } from "../status/condition-list.ts";
 import { done, failed, type TaskPlan } from "../tasks.ts";
 
 const INTERRUPTED =

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { DOWN, NOW, runningCluster } from "../../../test/support/operator/observed.ts";
 import { statefulSets } from "../../../test/support/operator/plans.ts";
 import { plan } from "../plan.ts";
-import { conditionOf } from "../status/status.ts";
+import { conditionOf } from "../status/condition-list.ts";
 
 const fenced = (...fencedMembers: string[]) => ({ replicas: 3, fencedMembers });
 

@@ -3,7 +3,7 @@ import { newCluster, NOW, runningCluster } from "../../../test/support/operator/
 import { condition, statefulSets } from "../../../test/support/operator/plans.ts";
 import type { Observed } from "../observed.ts";
 import { plan } from "../plan.ts";
-import { conditionOf } from "../status/status.ts";
+import { conditionOf } from "../status/condition-list.ts";
 
 const replicasOf = (observed: Observed): number[] => Object.values(statefulSets(plan(observed, NOW)));
 

@@ -5,7 +5,7 @@ import type { ConcordClusterSpec } from "../../api/v1alpha1/cluster.ts";
 import { isDecisive } from "../actions.ts";
 import type { Maintenance, Observed } from "../observed.ts";
 import { plan, type Plan } from "../plan.ts";
-import { conditionOf } from "../status/status.ts";
+import { conditionOf } from "../status/condition-list.ts";
 
 const NEW = { image: { tag: "2" } };
 

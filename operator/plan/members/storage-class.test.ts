@@ -15,7 +15,7 @@ import type { ConcordClusterSpec } from "../../api/v1alpha1/cluster.ts";
 import { contentHash } from "../../resources/hash.ts";
 import type { Observed, PodInfo, VolumeClaimInfo } from "../observed.ts";
 import { plan } from "../plan.ts";
-import { conditionOf } from "../status/status.ts";
+import { conditionOf } from "../status/condition-list.ts";
 import { formatTime } from "../time.ts";
 import { buildView } from "../view.ts";
 import { claimOf } from "./claims.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { claim, NOW, runningCluster } from "../../../test/support/operator/observed.ts";
 import type { Observed } from "../observed.ts";
 import { plan } from "../plan.ts";
-import { conditionOf } from "../status/status.ts";
+import { conditionOf } from "../status/condition-list.ts";
 import { buildView } from "../view.ts";
 import { claimOf } from "./claims.ts";
 import { bytesOf } from "./volume-size.ts";

@@ -3,7 +3,7 @@ import type { ActStep } from "../step.ts";
 import type { Observed } from "../observed.ts";
 import { isObstacleReason } from "../backups/obstacle.ts";
 import { isOutdatedJob } from "../backups/restore-jobs.ts";
-import { conditionOf } from "./status.ts";
+import { conditionOf } from "./condition-list.ts";
 
 export interface PlannedEvent {
   readonly type: "Normal" | "Warning";

@@ -11,7 +11,7 @@ import {
 import type { Observed } from "../observed.ts";
 import { plan } from "../plan.ts";
 import { toleratedFailures } from "../members/redundancy.ts";
-import { conditionOf } from "./status.ts";
+import { conditionOf } from "./condition-list.ts";
 
 const unready = { ready: false, readyMs: 0, running: false };
 const reported = (observed: Observed, type = "Ready"): string => {

@@ -3,7 +3,7 @@ import { NOW, runningCluster } from "../../../test/support/operator/observed.ts"
 import { plan } from "../plan.ts";
 import { buildView } from "../view.ts";
 import { specWarnings } from "./remarks.ts";
-import { conditionOf } from "./status.ts";
+import { conditionOf } from "./condition-list.ts";
 
 test.each([
   ["64Mi", true],

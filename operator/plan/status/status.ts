@@ -1,11 +1,10 @@
-import { truncateText } from "../../../common/text/truncate.ts";
 import type { ConcordClusterStatus, BootstrapStatus, MemberStatusEntry } from "../../api/v1alpha1/cluster-status.ts";
-import type { ConditionValue } from "../../api/v1alpha1/conditions.ts";
 import type { Condition } from "../../api/v1alpha1/parts.ts";
 import { selectorLabels } from "../../resources/labels.ts";
 import { memberName, objectUid, volumeClaimName } from "../../resources/names.ts";
 import { compact } from "../../resources/object.ts";
 import { accessStatus } from "../access.ts";
+import { conditionOf, withTransitionTimes } from "./condition-list.ts";
 import { planConditions, type ConditionInput } from "./conditions.ts";
 import { continuousBackupStatus } from "../backups/continuous-backup.ts";
 import { isRemoved, isRolledBack, isStartingOver } from "../members/present-members.ts";
@@ -19,9 +18,6 @@ import type { Step } from "../step.ts";
 import { formatTime, parseTime } from "../time.ts";
 import { problemsOf } from "./problems.ts";
 import { isHealthy, isLeader, isUpdated, majority, type MemberView, type View } from "../view.ts";
-
-/** The API server rejects the entire status if a message is longer than this. */
-const MESSAGE_BYTES_MAX = 32_768;
 
 /** The plan's decisions that appear in the status. */
 export interface StatusOptions {
@@ -183,24 +179,6 @@ const STARTUP_REASONS: ReadonlySet<string> = new Set(["Founding", "Starting", "H
 /** Returns whether the condition has only had startup reasons since the cluster was bootstrapped or resumed. */
 const isFirstTime = (previous: ConcordClusterStatus, type: "Available" | "Degraded"): boolean =>
   STARTUP_REASONS.has(conditionOf(previous.conditions, type)?.reason ?? "");
-
-export const conditionOf = (conditions: readonly Condition[] | undefined, type: string): Condition | undefined =>
-  conditions?.find((condition) => condition.type === type);
-
-/** Sets the last transition time of each condition. */
-export function withTransitionTimes(
-  values: readonly (readonly [type: string, value: ConditionValue])[],
-  previous: readonly Condition[],
-  generation: number,
-  now: number,
-): Condition[] {
-  return values.map(([type, value]) => {
-    const before = conditionOf(previous, type);
-    const lastTransitionTime = before?.status === value.status ? before.lastTransitionTime : formatTime(now);
-    const message = truncateText(value.message, MESSAGE_BYTES_MAX);
-    return { type, ...value, message, observedGeneration: generation, lastTransitionTime };
-  });
-}
 
 /** Returns the progress deadline. Any visible progress, and any edit of the spec, resets it. */
 function deadline(view: View, previous: ConcordClusterStatus, conditions: readonly Condition[], now: number): string {

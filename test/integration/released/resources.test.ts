@@ -2,7 +2,7 @@ import { loadAll } from "js-yaml";
 import { beforeAll, describe, expect, test } from "vitest";
 import { buildCrds } from "../../../operator/api/v1alpha1/crd.ts";
 import type { ConcordClusterSpec } from "../../../operator/api/v1alpha1/cluster.ts";
-import { conditionOf } from "../../../operator/plan/status/status.ts";
+import { conditionOf } from "../../../operator/plan/status/condition-list.ts";
 import { ANNOTATION, LABEL } from "../../../operator/resources/labels.ts";
 import type { KubernetesObject } from "../../../operator/resources/object.ts";
 import { admit } from "../../compat/released/admission.ts";

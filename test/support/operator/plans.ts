@@ -1,7 +1,7 @@
 import type { ConcordClusterStatus } from "../../../operator/api/v1alpha1/cluster-status.ts";
 import { type DecisiveAction, isDecisive } from "../../../operator/plan/actions.ts";
 import type { Plan } from "../../../operator/plan/plan.ts";
-import { conditionOf } from "../../../operator/plan/status/status.ts";
+import { conditionOf } from "../../../operator/plan/status/condition-list.ts";
 import type { KubernetesObject } from "../../../operator/resources/object.ts";
 
 // These functions read the parts of a plan that its tests assert.
