@@ -56,8 +56,10 @@ export function logEvents(): string {
     const own = calls.filter(({ place, event }) => place.startsWith(`${folder}/`) && event !== undefined);
     const items = [...Map.groupBy(own, ({ event = "" }) => event)].map(([event, same]) => {
       const levels = LEVELS.filter((level) => same.some((call) => call.levels.includes(level)));
-      const messages = new Set(same.map(({ message }) => message.replaceAll("`", "") || "The message varies"));
-      return item([`${code(event)} (${levels.join(", ")}): ${[...messages].join(" / ")}`]);
+      const messages = new Set(same.map(({ message }) => message.replaceAll("`", "")).filter(Boolean));
+      return item([
+        `${code(event)} (${levels.join(", ")})${messages.size === 0 ? "" : ":"} ${[...messages].join(" / ")}`.trim(),
+      ]);
     });
     return section(2, title, items.sort().join(""));
   });

@@ -36,10 +36,13 @@ function errorTable(errors: readonly ErrorRow[]): string {
   const rank = (row: ErrorRow) => order.indexOf(resultOf(row.reaction)) + 1 || order.length + 1;
   const sorted = errors.toSorted((a, b) => rank(a) - rank(b));
   const rows = [...Map.groupBy(sorted, ({ reaction }) => resultOf(reaction))].flatMap(([result, group]) => [
-    [`**${result}**`, "", ""],
-    ...group.map(({ codes, meaning, source }) => [codes.split(" ").map(entryText).join(", "), meaning, `[${source}]`]),
+    [`**${result}**`, ""],
+    ...group.map(({ codes, meaning, source }) => [
+      codes.split(" ").map(entryText).join(", "),
+      `[${meaning}][${source}]`,
+    ]),
   ]);
-  return table(["Result and codes", "Meaning", "Source"], rows);
+  return table(["Result and codes", "Meaning and source"], rows);
 }
 
 /** The generated parts of the page about Meta's errors. */
