@@ -86,6 +86,8 @@ function deliver(changes: Record<string, string | undefined>): string {
 }
 
 const rejecting = (cases: string): { kubectl: string } => ({ kubectl: kubectl({ cases }) });
+const hostPath = { metadata: { name: "standard", annotations }, provisioner: "k8s.io/minikube-hostpath" };
+const minikube = kubectl({ nodes: [node("a"), node("b")], cases: `*storageclasses*) ${items(hostPath)} ;;` });
 const colima = kubectl({ cluster: "colima-dev", nodes: [node("colima-dev", "docker://28.0.0")] });
 
 test.each([
@@ -95,6 +97,7 @@ test.each([
   ["a recent Helm", { helm: "echo v3.9.4" }, /Helm 3.14 or later is needed .*v3.9.4/],
   ["a cluster", rejecting("*crd*) echo refused >&2; exit 1 ;;"), /127.0.0.1:1: refused\nStart it/],
   ["a default class", rejecting(`*storageclasses*) ${items()} ;;`), /no default StorageClass/],
+  ["storage on all nodes", { kubectl: minikube }, /only on its first node[^]*storage-provisioner-rancher/],
   ["a known cluster", { kubectl: kubectl({ nodes: [] }) }, /not a local cluster.*\nAdd --registry/],
   ["a loader", { k3d: undefined }, /k3d is not on the PATH/],
   ["a builder", { docker: "echo not running >&2; exit 1" }, /docker: not running\n.*podman: not found[^]*--image/],

@@ -40,7 +40,7 @@ async function main(options: Options): Promise<void> {
 async function install(target: Context, survey: plan.Survey, options: Options): Promise<void> {
   const { context, namespace } = survey;
   plan.checkOwnership(survey, options.hub);
-  plan.checkStorage(list(context, "storageclasses"));
+  plan.checkStorage(list(context, "storageclasses"), list(context, "nodes").length);
   const source = imageSource(target, options);
   await confirm(target, options, "This will:", [
     source.action,

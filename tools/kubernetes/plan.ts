@@ -18,12 +18,15 @@ interface Metadata {
   readonly labels?: Readonly<Record<string, string>>;
   readonly annotations?: Readonly<Record<string, string>>;
   readonly ownerReferences?: readonly object[];
+  readonly creationTimestamp?: string;
   readonly deletionTimestamp?: string;
 }
 
 export interface Resource {
   readonly kind: string;
   readonly metadata: Metadata;
+  /** The provisioner of a StorageClass. */
+  readonly provisioner?: string;
   readonly spec?: {
     readonly template?: { readonly metadata: Pick<Metadata, "labels"> };
     readonly storage?: { readonly retentionPolicy?: { readonly whenDeleted?: string } };
@@ -90,9 +93,19 @@ function earlierVolumes(survey: Survey): string[] {
   return demoIn(survey, survey.namespace) === undefined ? retainedVolumes(survey, survey.namespace) : [];
 }
 
-export function checkStorage(classes: readonly Resource[]): void {
-  if (classes.some(({ metadata }) => metadata.annotations?.["storageclass.kubernetes.io/is-default-class"] === "true"))
-    return;
+export function checkStorage(classes: readonly Resource[], nodeCount: number): void {
+  // Kubernetes uses the newest class if several are marked as the default.
+  const [chosen] = classes
+    .filter(({ metadata }) => metadata.annotations?.["storageclass.kubernetes.io/is-default-class"] === "true")
+    .toSorted((a, b) => (b.metadata.creationTimestamp ?? "").localeCompare(a.metadata.creationTimestamp ?? ""));
+  if (chosen?.provisioner === "k8s.io/minikube-hostpath" && nodeCount > 1) {
+    throw new Failure(
+      "The default StorageClass of minikube works only on its first node, so members on the others could not write.\n" +
+        "Use a single node, or switch to a provisioner that supports several:" +
+        "\n  minikube addons enable storage-provisioner-rancher",
+    );
+  }
+  if (chosen !== undefined) return;
   const names = classes.map(({ metadata }) => metadata.name).join(", ");
   throw new Failure(
     "The cluster has no default StorageClass, so the members would get no volumes.\n" +
