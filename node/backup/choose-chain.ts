@@ -1,7 +1,7 @@
 import { ConcordError } from "../../common/errors.ts";
 import type { Folder } from "../../common/objects/location.ts";
 import { type Archive, type Chain, chainTo, type Target, unreachable } from "./archive.ts";
-import { ambiguityText, chooseCluster, type ListedCluster, type ShippedCluster } from "./cluster-choice.ts";
+import { ambiguityText, chooseCluster, type ListedCluster, type ShippedCluster } from "../contract/cluster-choice.ts";
 import { stateAt } from "./owner.ts";
 
 interface Candidate extends ShippedCluster {

@@ -25,6 +25,32 @@ export type VerifiedBackup = Static<typeof VerifiedBackup>;
 /** Returns undefined if the text is not a valid report. */
 export const readVerifiedBackup = (text: string): VerifiedBackup | undefined => readJson(VerifiedBackup, text);
 
+/** A state of a cluster, which includes every entry up to `index` and everything that happened up to `timeMs`. */
+const BackupPoint = Type.Object({ index: Type.Integer(), revision: Type.Integer(), timeMs: Type.Number() });
+export type BackupPoint = Static<typeof BackupPoint>;
+
+/** The backups of one cluster in a folder. */
+const FoundCluster = Type.Object({
+  clusterId: Type.String(),
+  /** The backup with the newest state, relative to the folder. A continuous one ends with a slash. */
+  path: Type.String(),
+  /** The oldest and the newest state that can be restored. */
+  from: BackupPoint,
+  to: BackupPoint,
+  /** The clusters in the folder from which it descends through restores and quorum recoveries, oldest first. */
+  ancestors: Type.Immutable(Type.Array(Type.String())),
+  /** Whether its continuous backup was seen to grow. */
+  isShipping: Type.Boolean(),
+});
+export type FoundCluster = Static<typeof FoundCluster>;
+
+/** The result of `concord snapshot list`. With any problem, the folder may have more than it lists. */
+const FoundBackups = Type.Object({ clusters: Type.Array(FoundCluster), problems: Type.Array(Type.String()) });
+export type FoundBackups = Static<typeof FoundBackups>;
+
+/** Returns undefined if the text is not a valid report. */
+export const readFoundBackups = (text: string): FoundBackups | undefined => readJson(FoundBackups, text);
+
 /** Ends the error of a restore that cannot choose among the clusters of a continuous backup. */
 export const olderDataAdvice = (location: string): string => `"${location}" restores the older data`;
 

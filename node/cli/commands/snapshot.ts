@@ -28,6 +28,8 @@ import {
   encryptionOf,
   UNENCRYPTED_OPTION,
 } from "../encryption-options.ts";
+import { registerList } from "./snapshot-list.ts";
+import { REPORT_OPTION, writeReport } from "./snapshot-report.ts";
 import { registerShip } from "./snapshot-ship.ts";
 import { type BackupInfo, bootstrappedText, infoTable, restoredText } from "./snapshot-text.ts";
 
@@ -81,6 +83,7 @@ export function registerSnapshot(program: Command, io: CommandIo): void {
     });
 
   registerShip(snapshot, io);
+  registerList(snapshot, io);
 
   addTargetOptions(addOutputOption(snapshot.command("verify <file>")))
     .description(
@@ -160,11 +163,6 @@ async function awaitProxy(action: Command, { env }: CommandIo): Promise<void> {
   const { awaitNetwork } = await import("../await-network.ts");
   await awaitNetwork(urls, millisecondsOf("CONCORD_AWAIT_NETWORK", wait, 1));
 }
-
-const REPORT_OPTION = [
-  "--report <path>",
-  "also write the result to this file as JSON, such as a pod's termination message",
-] as const;
 
 const NEW_CREDENTIALS_OPTION = [
   "--new-credentials",
@@ -314,13 +312,6 @@ async function save(
   } finally {
     io.progress("");
   }
-}
-
-async function writeReport(path: string, result: SavedBackup | BackupInfo): Promise<void> {
-  const { writeFile } = await import("node:fs/promises");
-  await writeFile(path, JSON.stringify(result)).catch((cause: unknown) => {
-    throw new ConcordError("CONCORD_FILE_FAILED", `Cannot write the report "${path}": ${String(cause)}`, { cause });
-  });
 }
 
 async function bootstrap(

@@ -1,5 +1,4 @@
-import { olderDataAdvice } from "../contract/saved-backup.ts";
-import type { Point } from "./archive.ts";
+import { type BackupPoint as Point, type FoundCluster, olderDataAdvice } from "./saved-backup.ts";
 
 /** The part of a continuous backup that belongs to one cluster. */
 export interface ShippedCluster {
@@ -43,18 +42,36 @@ export function chooseCluster<Cluster extends ShippedCluster>(clusters: readonly
   // Retention moves `from` forward, so a cluster that still runs may seem younger than an empty one beside it.
   const isOlder = ({ from }: Cluster): boolean => from.timeMs <= (hasData(newest) ? origin.from : newest.to).timeMs;
   const older = newestFirst.find((each) => hasData(each) && isOlder(each) && originOf(each) !== origin);
-  return beganEmpty(origin) && older !== undefined
+  return beganEmpty(origin.from) && older !== undefined
     ? { type: "ambiguous", newest, older }
     : { type: "chosen", cluster: newest };
 }
 
-const hasData = ({ to }: ShippedCluster): boolean => to.revision > EMPTY_REVISION;
+export const hasData = ({ to }: Pick<ShippedCluster, "to">): boolean => to.revision > EMPTY_REVISION;
 
 /**
  * Whether a cluster began empty rather than from a restore. A log entry adds at most one revision, and a restore
  * restarts the log but not the revisions. This test therefore works on any state, whichever release wrote it.
  */
-const beganEmpty = ({ from }: ShippedCluster): boolean => from.revision <= EMPTY_REVISION + from.index;
+export const beganEmpty = ({ index, revision }: Omit<Point, "timeMs">): boolean => revision <= EMPTY_REVISION + index;
+
+/**
+ * Returns the newest backup of each cluster, newest first. Time decides, because a cluster that was rolled back has left
+ * a backup with a higher index.
+ */
+export function mergeClusters<Cluster extends FoundCluster>(backups: readonly Cluster[]): Cluster[] {
+  const merged = new Map<string, Cluster>();
+  for (const backup of backups.toSorted((a, b) => b.to.timeMs - a.to.timeMs || b.to.index - a.to.index)) {
+    const newest = merged.get(backup.clusterId) ?? backup;
+    merged.set(backup.clusterId, {
+      ...newest,
+      from: backup.from.timeMs < newest.from.timeMs ? backup.from : newest.from,
+      ancestors: backup.ancestors.length > newest.ancestors.length ? backup.ancestors : newest.ancestors,
+      isShipping: newest.isShipping || backup.isShipping,
+    });
+  }
+  return [...merged.values()];
+}
 
 export interface ListedCluster extends ShippedCluster {
   /** The cluster's own folder, with a trailing slash. */

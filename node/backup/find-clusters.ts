@@ -1,0 +1,117 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { mapInParallel } from "../../common/concurrency.ts";
+import { ConcordError } from "../../common/errors.ts";
+import type { Folder } from "../../common/objects/location.ts";
+import { truncateText } from "../../common/text/truncate.ts";
+import { hasData, mergeClusters } from "../contract/cluster-choice.ts";
+import type { FoundBackups, FoundCluster } from "../contract/saved-backup.ts";
+import { type Archive, archivesIn, chainTo, type Point } from "./archive.ts";
+import { QUIET_MS } from "./log-tail.ts";
+import { stateAt } from "./owner.ts";
+import type { SnapshotState } from "./snapshot-file.ts";
+
+export interface FindOptions {
+  /** Limits the search to the files `<name>.*` and the subfolder `<name>/`. */
+  readonly name?: string | undefined;
+  /** How long to watch a recent continuous backup for new files. With 0, no cluster counts as shipping. */
+  readonly watchMs: number;
+}
+
+/** A running shipper writes a file within this time, even if its cluster is idle. */
+export const SHIPPING_WATCH_MS = QUIET_MS + 5_000;
+/** A backup whose last file is older has stopped. S3 rejects the requests of a client whose clock is further off. */
+const CLOCK_ERROR_MS_MAX = 15 * 60_000;
+const POLL_MS = 2_000;
+const FULL_BACKUP = /\.snap(\.zst)?$/;
+/** These limits keep a report within the 4,096 bytes of a pod's termination message. */
+const REPORTED_CLUSTERS_MAX = 7;
+const PROBLEM_BYTES_MAX = 600;
+
+/**
+ * Finds the clusters that have a continuous or a full backup in a folder, newest first. It reads only names and headers.
+ *
+ * @throws ConcordError `CONCORD_FILE_FAILED` if the folder cannot be listed.
+ */
+export async function findClusters(whole: Folder, { name, watchMs }: FindOptions): Promise<FoundBackups> {
+  const isWanted = (path: string): boolean =>
+    name === undefined || path.startsWith(`${name}.`) || path.startsWith(`${name}/`);
+  const folder: Folder = { ...whole, list: async () => (await whole.list()).filter(isWanted) };
+  const [archives, shipping] = await watch(folder, watchMs);
+  const files = (await folder.list()).filter((path) => FULL_BACKUP.test(path));
+  const reads = [
+    ...archives.map((archive) => () => continuousBackup(folder, archive, shipping.has(archive.clusterId))),
+    ...files.map((path) => () => fullBackup(folder, path)),
+  ];
+  const problems: string[] = [];
+  const found = await mapInParallel(reads, (read) =>
+    read().catch((error: unknown) => {
+      if (!ConcordError.is(error)) throw error;
+      problems.push(error.message);
+      return undefined;
+    }),
+  );
+  const clusters = mergeClusters(found.filter((each) => each !== undefined));
+  const newestMs = Math.max(0, ...clusters.filter(hasData).map(({ to }) => to.timeMs));
+  for (const archive of archives) {
+    const { clusterId, end } = archive;
+    const isCutOff = end !== undefined && end.index > (chainTo({}, archive)?.end.index ?? -1);
+    if (isCutOff && hasData({ to: end }) && end.timeMs >= newestMs)
+      problems.push(`"${folder.name}" lacks files that are needed to restore the last state of cluster ${clusterId}`);
+  }
+  // The list of removed IDs also has those of members.
+  const isCluster = (id: string): boolean => clusters.some(({ clusterId }) => clusterId === id);
+  return {
+    clusters: clusters.map((each) => ({ ...each, ancestors: each.ancestors.filter(isCluster) })),
+    problems: problems.toSorted(),
+  };
+}
+
+/** Shortens a result for a report. It keeps the newest cluster, and then those that have data. */
+export function shortened({ clusters, problems }: FoundBackups): FoundBackups {
+  const kept = clusters.filter((each, at) => at === 0 || hasData(each)).slice(0, REPORTED_CLUSTERS_MAX);
+  const isKept = (id: string): boolean => kept.some(({ clusterId }) => clusterId === id);
+  return {
+    clusters: kept.map((each) => ({ ...each, ancestors: each.ancestors.filter(isKept) })),
+    problems: problems.slice(0, 1).map((problem) => truncateText(problem, PROBLEM_BYTES_MAX)),
+  };
+}
+
+/** Returns the continuous backups, and the IDs of those that have grown during the watch. */
+async function watch(folder: Folder, watchMs: number): Promise<[readonly Archive[], ReadonlySet<string>]> {
+  const before = await archivesIn(folder);
+  const isRecent = before.some(({ end }) => Date.now() - (end?.timeMs ?? 0) < CLOCK_ERROR_MS_MAX);
+  const hasGrown = ({ clusterId, end }: Archive): boolean =>
+    end?.timeMs !== before.find((each) => each.clusterId === clusterId)?.end?.timeMs;
+  let archives = before;
+  for (let leftMs = isRecent ? watchMs : 0; leftMs > 0 && !archives.some(hasGrown); leftMs -= POLL_MS) {
+    await sleep(Math.min(POLL_MS, leftMs));
+    archives = await archivesIn(folder);
+  }
+  return [archives, new Set(archives.filter(hasGrown).map(({ clusterId }) => clusterId))];
+}
+
+async function continuousBackup(
+  folder: Folder,
+  archive: Archive,
+  isShipping: boolean,
+): Promise<FoundCluster | undefined> {
+  const [first, chain] = [archive.snapshots[0], chainTo({}, archive)];
+  if (first === undefined || chain === undefined) return undefined;
+  const { clusterId, cluster } = await headerOf(folder, chain.snapshot.name);
+  const path = chain.snapshot.name.replace(/[^/]+$/, "");
+  return { clusterId, path, from: pointOf(first), to: pointOf(chain.end), ancestors: cluster.removed, isShipping };
+}
+
+async function fullBackup(folder: Folder, path: string): Promise<FoundCluster> {
+  const { clusterId, cluster, index, revision, wallTimeMs: timeMs } = await headerOf(folder, path);
+  const point = { index, revision, timeMs };
+  return { clusterId, path, from: point, to: point, ancestors: cluster.removed, isShipping: false };
+}
+
+async function headerOf(folder: Folder, path: string): Promise<SnapshotState> {
+  const state = await stateAt(folder.location(path));
+  if (state !== undefined) return state;
+  throw new ConcordError("CONCORD_FILE_FAILED", `"${folder.name}${path}" is empty or was just removed`);
+}
+
+const pointOf = ({ index, revision, timeMs }: Point): Point => ({ index, revision, timeMs });

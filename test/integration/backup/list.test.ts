@@ -1,0 +1,102 @@
+import { randomBytes } from "node:crypto";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { beforeEach, expect, onTestFinished, test } from "vitest";
+import { type FoundBackups, readFoundBackups } from "../../../node/contract/saved-backup.ts";
+import { FakeBucket } from "../../support/aws/fake-bucket.ts";
+import { runCommand } from "../../support/command.ts";
+import { temporaryFolder } from "../../support/folder.ts";
+import { memberForTest } from "../fixtures.ts";
+import { startShipper } from "./shipper.ts";
+
+let directory: string;
+let folder: string;
+
+beforeEach(() => {
+  directory = temporaryFolder();
+  folder = temporaryFolder();
+});
+
+async function concord(...argv: string[]): Promise<string> {
+  const { status, out, err } = await runCommand(argv);
+  expect({ status, err }).toMatchObject({ status: 0 });
+  return out;
+}
+
+async function startMember(name: string) {
+  const member = await memberForTest(join(directory, name), "--name=a");
+  const endpoints = member.client;
+  return { endpoints, run: (...argv: string[]) => concord(...argv, `--endpoints=${endpoints}`) };
+}
+
+async function reportOf(location: string, flags: string[] = [], env = {}): Promise<FoundBackups | undefined> {
+  const path = join(directory, "report");
+  const { status } = await runCommand(["snapshot", "list", location, `--report=${path}`, ...flags], { env });
+  expect(status).toBe(0);
+  return readFoundBackups(readFileSync(path, "utf8"));
+}
+
+test("the newest backup of each cluster is listed with its ancestors, and other names are left out", async () => {
+  expect(await concord("snapshot", "list", folder)).toBe("No backups found\n");
+  const first = await startMember("first");
+  await first.run("put", "k", "1");
+  await first.run("snapshot", "save", join(folder, "demo.z.snap.zst"));
+  await first.run("put", "k", "2");
+  await first.run("snapshot", "save", join(folder, "demo.a.snap.zst"));
+  await concord("snapshot", "restore", join(folder, "demo.z.snap.zst"), "--name=a", `--data-dir=${directory}/second`);
+  const second = await startMember("second");
+  await second.run("put", "k", "3");
+  await second.run("snapshot", "save", join(folder, "demo.m.snap"));
+  writeFileSync(join(folder, "demo-other.a.snap.zst"), "not a backup");
+
+  const { clusters: [newer, older, ...rest] = [], problems } = (await reportOf(folder, ["--name=demo"])) ?? {};
+  expect([problems, rest]).toEqual([[], []]);
+  expect(older).toMatchObject({ path: "demo.a.snap.zst", from: { revision: 2 }, to: { revision: 3 }, ancestors: [] });
+  expect(newer).toMatchObject({ path: "demo.m.snap", ancestors: [older?.clusterId], isShipping: false });
+
+  const all = await runCommand(["snapshot", "list", folder]);
+  expect(all.out).toContain("demo.m.snap");
+  expect(all).toMatchObject({ status: 74, err: expect.stringMatching(/incomplete.*demo-other.a.snap.zst/) });
+});
+
+test("a continuous backup is seen to grow, and is a problem once its full backup is missing", async () => {
+  const { endpoints, run } = await startMember("first");
+  const stop = startShipper([join(folder, "continuous")], { endpoints, env: {} });
+  await expect.poll(async () => (await reportOf(folder))?.clusters.length).toBe(1);
+  let watched: FoundBackups | undefined;
+  const watching = reportOf(folder, ["--watch"]).then((found) => (watched = found));
+  await expect.poll(() => run("put", "k", "v").then(() => watched), { interval: 200 }).toBeDefined();
+  const [cluster] = (await watching)?.clusters ?? [];
+  expect(cluster).toMatchObject({ isShipping: true, path: `continuous/${cluster?.clusterId}/` });
+  await stop();
+
+  const own = join(folder, cluster?.path ?? "");
+  for (const name of readdirSync(own)) if (name.startsWith("snapshot")) rmSync(join(own, name));
+  expect(await reportOf(folder)).toEqual({ clusters: [], problems: [expect.stringContaining("lacks files")] });
+});
+
+test("a missing folder is a problem, not an empty folder", async () => {
+  const problems = [expect.stringContaining("does not exist")];
+  expect(await reportOf(join(folder, "typo"))).toEqual({ clusters: [], problems });
+});
+
+test("a backup whose key is missing is a problem, not an empty folder", async () => {
+  const key = `--seal-key-file=${join(directory, "key")}`;
+  writeFileSync(join(directory, "key"), randomBytes(32).toString("base64"), { mode: 0o600 });
+  const { run } = await startMember("first");
+  await run("put", "k", "v");
+  await run("snapshot", "save", join(folder, "a.snap.zst"), key);
+  expect(await reportOf(folder)).toEqual({ clusters: [], problems: [expect.stringContaining("encrypted")] });
+  expect(await reportOf(folder, [key])).toMatchObject({ clusters: [{ path: "a.snap.zst" }], problems: [] });
+});
+
+test.each([
+  [404, "NoSuchBucket"],
+  [403, "AccessDenied"],
+])("a bucket that responds with %i %s is a problem, not an empty folder", async (status, code) => {
+  const bucket = await FakeBucket.open();
+  onTestFinished(() => bucket.close());
+  expect(await reportOf("s3://bucket/demo/", [], bucket.env)).toEqual({ clusters: [], problems: [] });
+  bucket.answers = () => [status, `<Error><Code>${code}</Code></Error>`];
+  expect((await reportOf("s3://bucket/demo/", [], bucket.env))?.problems).toEqual([expect.stringContaining(code)]);
+});
