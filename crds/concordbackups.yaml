@@ -357,3 +357,9 @@ spec:
           type: string
           jsonPath: .status.conditions[?(@.type=="Succeeded")].message
           priority: 1
+        - name: Healthy
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].status
+        - name: Cause
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].reason

@@ -128,8 +128,8 @@ spec:
                             - StartEmpty
                           description: >-
                             What a new ConcordCluster does with the PVCs that a deleted one of the same name left
-                            behind. Adopt: it continues with their data. StartEmpty (default): it gets new PVCs, and the
-                            RetainedData condition reports the old ones.
+                            behind. Adopt: it continues with their data, client CA and tokens. StartEmpty (default): it
+                            gets new PVCs, and the RetainedData condition reports the old ones.
                         whenScaled:
                           type: string
                           enum:
@@ -1031,9 +1031,130 @@ spec:
                           message: >-
                             set only one of toRevision and toTime, and only for a continuous backup (a path that ends
                             with a slash)
+                    recover:
+                      type: object
+                      required:
+                        - destinations
+                      properties:
+                        destinations:
+                          type: array
+                          items:
+                            type: object
+                            properties:
+                              s3:
+                                type: object
+                                required:
+                                  - bucket
+                                properties:
+                                  bucket:
+                                    type: string
+                                    maxLength: 255
+                                    x-kubernetes-validations:
+                                      - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
+                                        message: expected a bucket name, such as my-backups, without s3:// or a path
+                                  prefix:
+                                    type: string
+                                    maxLength: 256
+                                    description: Folder in the bucket.
+                                    x-kubernetes-validations:
+                                      - rule: >-
+                                          self.matches(r"^(([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                          -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                          -][A-Za-z0-9!_.*'()=@:+, -]*)*/?)?$")
+                                        message: expected a folder in the bucket, such as prod/backups
+                                  endpoint:
+                                    type: string
+                                    maxLength: 256
+                                    description: 'URL of an S3-compatible service. Default: the Amazon S3 endpoint of the region.'
+                                    x-kubernetes-validations:
+                                      - rule: self.matches(r"^https?://[^/\s?#@]+(/[^\s?#]*)?$")
+                                        message: expected an http or https URL, such as https://s3.example.com:9000
+                                  region:
+                                    type: string
+                                    maxLength: 64
+                                    description: Region of the bucket. Default us-east-1.
+                                  credentialsSecretRef:
+                                    type: object
+                                    required:
+                                      - name
+                                    properties:
+                                      name:
+                                        type: string
+                                        minLength: 1
+                                        maxLength: 253
+                                        pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                        description: >-
+                                          Secret in the same namespace with the keys AWS_ACCESS_KEY_ID and
+                                          AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary credentials.
+                                          Default: the pod's AWS identity, which is refreshed automatically: the IAM
+                                          role of its ServiceAccount (IRSA, EKS Pod Identity) or of the instance.
+                                  serviceAccountName:
+                                    type: string
+                                    minLength: 1
+                                    maxLength: 253
+                                    pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                    description: >-
+                                      ServiceAccount in the same namespace whose IAM role can access the bucket. Used if
+                                      credentialsSecretRef is not set. Default: `default`.
+                                  caSecretRef:
+                                    type: object
+                                    required:
+                                      - name
+                                    properties:
+                                      name:
+                                        type: string
+                                        minLength: 1
+                                        maxLength: 253
+                                        pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                        description: >-
+                                          Secret in the same namespace with the endpoint's CA bundle in `ca.crt`.
+                                          Default: the public CAs.
+                              volume:
+                                type: object
+                                required:
+                                  - claimName
+                                properties:
+                                  claimName:
+                                    type: string
+                                    minLength: 1
+                                    maxLength: 253
+                                    pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                    description: PersistentVolumeClaim in the same namespace that pods can write to.
+                              sealKeySecretRef:
+                                type: object
+                                required:
+                                  - name
+                                properties:
+                                  name:
+                                    type: string
+                                    minLength: 1
+                                    maxLength: 253
+                                    pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                    description: >-
+                                      Secret in the same namespace with the backup encryption keys in `seal.key`, one
+                                      per line. The first key encrypts, and any of them can decrypt. Default: backups
+                                      are not encrypted.
+                            description: The location where backups are stored. Set exactly one of `s3` and `volume`.
+                            x-kubernetes-validations:
+                              - rule: has(self.s3) != has(self.volume)
+                                message: destination must have exactly one of s3 and volume
+                          minItems: 1
+                          maxItems: 4
+                          x-kubernetes-list-type: atomic
+                          description: >-
+                            The destinations of the cluster's continuous backup and of its schedules. All must be
+                            readable.
+                      description: >-
+                        Makes a new ConcordCluster continue an earlier one with the same name and namespace. It takes
+                        back that cluster's volumes if they exist, otherwise restores its newest backup, and starts
+                        empty only if there is neither. If that is uncertain, it waits, and the Stalled condition says
+                        why.
                   description: >-
-                    The initial data of the cluster. It is used only once, so you can remove it when the cluster is
-                    Ready.
+                    The initial data of the cluster. You can remove `restore` when the cluster is Ready. `recover` is
+                    meant to stay.
+                  x-kubernetes-validations:
+                    - rule: '!has(self.restore) || !has(self.recover)'
+                      message: set only one of restore and recover
                 fencedMembers:
                   type: array
                   items:
@@ -1060,6 +1181,14 @@ spec:
                   maximum: 86400
                   description: Time without progress after which the `Stalled` condition becomes True. Default 600.
               description: Desired state of the cluster. An empty spec creates three members with TLS and a 1 GiB volume each.
+              x-kubernetes-validations:
+                - rule: >-
+                    !has(self.bootstrap) || !has(self.bootstrap.recover) || !has(self.storage) ||
+                    !has(self.storage.retentionPolicy) || !has(self.storage.retentionPolicy.whenRecreated) ||
+                    self.storage.retentionPolicy.whenRecreated == 'Adopt'
+                  message: >-
+                    bootstrap.recover takes back the cluster's volumes: remove storage.retentionPolicy.whenRecreated, or
+                    set it to Adopt
               default: {}
             status:
               type: object
@@ -1141,6 +1270,129 @@ spec:
                   description: >-
                     The only data directory that is allowed to bootstrap the cluster, and the number of voters required
                     before the first write.
+                recovery:
+                  type: object
+                  required:
+                    - source
+                    - requestHash
+                  properties:
+                    source:
+                      type: string
+                      enum:
+                        - Volumes
+                        - Backup
+                        - Empty
+                      description: The data that the cluster started from.
+                    clusterID:
+                      type: string
+                      description: ID of the cluster whose backup was chosen.
+                    destination:
+                      type: object
+                      properties:
+                        s3:
+                          type: object
+                          required:
+                            - bucket
+                          properties:
+                            bucket:
+                              type: string
+                              maxLength: 255
+                              x-kubernetes-validations:
+                                - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
+                                  message: expected a bucket name, such as my-backups, without s3:// or a path
+                            prefix:
+                              type: string
+                              maxLength: 256
+                              description: Folder in the bucket.
+                              x-kubernetes-validations:
+                                - rule: >-
+                                    self.matches(r"^(([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                    -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                    -][A-Za-z0-9!_.*'()=@:+, -]*)*/?)?$")
+                                  message: expected a folder in the bucket, such as prod/backups
+                            endpoint:
+                              type: string
+                              maxLength: 256
+                              description: 'URL of an S3-compatible service. Default: the Amazon S3 endpoint of the region.'
+                              x-kubernetes-validations:
+                                - rule: self.matches(r"^https?://[^/\s?#@]+(/[^\s?#]*)?$")
+                                  message: expected an http or https URL, such as https://s3.example.com:9000
+                            region:
+                              type: string
+                              maxLength: 64
+                              description: Region of the bucket. Default us-east-1.
+                            credentialsSecretRef:
+                              type: object
+                              required:
+                                - name
+                              properties:
+                                name:
+                                  type: string
+                                  minLength: 1
+                                  maxLength: 253
+                                  pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                  description: >-
+                                    Secret in the same namespace with the keys AWS_ACCESS_KEY_ID and
+                                    AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary credentials. Default: the
+                                    pod's AWS identity, which is refreshed automatically: the IAM role of its
+                                    ServiceAccount (IRSA, EKS Pod Identity) or of the instance.
+                            serviceAccountName:
+                              type: string
+                              minLength: 1
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                              description: >-
+                                ServiceAccount in the same namespace whose IAM role can access the bucket. Used if
+                                credentialsSecretRef is not set. Default: `default`.
+                            caSecretRef:
+                              type: object
+                              required:
+                                - name
+                              properties:
+                                name:
+                                  type: string
+                                  minLength: 1
+                                  maxLength: 253
+                                  pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                  description: >-
+                                    Secret in the same namespace with the endpoint's CA bundle in `ca.crt`. Default: the
+                                    public CAs.
+                        volume:
+                          type: object
+                          required:
+                            - claimName
+                          properties:
+                            claimName:
+                              type: string
+                              minLength: 1
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                              description: PersistentVolumeClaim in the same namespace that pods can write to.
+                        sealKeySecretRef:
+                          type: object
+                          required:
+                            - name
+                          properties:
+                            name:
+                              type: string
+                              minLength: 1
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                              description: >-
+                                Secret in the same namespace with the backup encryption keys in `seal.key`, one per
+                                line. The first key encrypts, and any of them can decrypt. Default: backups are not
+                                encrypted.
+                      description: The location where backups are stored. Set exactly one of `s3` and `volume`.
+                      x-kubernetes-validations:
+                        - rule: has(self.s3) != has(self.volume)
+                          message: destination must have exactly one of s3 and volume
+                    path:
+                      type: string
+                      description: Path of that backup within its destination.
+                    requestHash:
+                      type: string
+                      description: Hash of the settings that the decision was made for.
+                  description: The decision of `spec.bootstrap.recover`.
                 renewal:
                   type: object
                   required:
@@ -1509,3 +1761,9 @@ spec:
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].message
           priority: 1
+        - name: Healthy
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].status
+        - name: Cause
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].reason

@@ -183,3 +183,9 @@ spec:
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].message
           priority: 1
+        - name: Healthy
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].status
+        - name: Cause
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].reason

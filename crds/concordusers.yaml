@@ -137,6 +137,20 @@ spec:
                       description: >-
                         If false, the Secret has no token, and any existing token is revoked immediately. Use it with
                         `serviceAccounts`. Default true.
+                    secretRef:
+                      type: object
+                      required:
+                        - name
+                      properties:
+                        name:
+                          type: string
+                          minLength: 1
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                          description: >-
+                            Secret of your own in this namespace, whose key `token` has the user's token: `cnc_`, 12
+                            random hex digits, `_` and 64 more. To rotate or revoke it, replace both parts. Default: the
+                            operator creates and rotates the token.
                     rotationPeriodSeconds:
                       type: integer
                       minimum: 60
@@ -153,6 +167,10 @@ spec:
                   x-kubernetes-validations:
                     - rule: self.?overlapSeconds.orValue(0) <= self.?rotationPeriodSeconds.orValue(7776000)
                       message: overlapSeconds must be at most rotationPeriodSeconds (default 90 days)
+                    - rule: '!has(self.secretRef) || !has(self.rotationPeriodSeconds) && self.?enabled.orValue(true)'
+                      message: >-
+                        the operator does not rotate or disable the token of secretRef: remove rotationPeriodSeconds and
+                        enabled
               x-kubernetes-validations:
                 - rule: self.clusterRef == oldSelf.clusterRef
                   message: 'clusterRef is immutable: create a new user'
@@ -257,3 +275,9 @@ spec:
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].message
           priority: 1
+        - name: Healthy
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].status
+        - name: Cause
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].reason

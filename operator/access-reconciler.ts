@@ -5,6 +5,7 @@ import { TENANT_KIND } from "./api/v1alpha1/tenant.ts";
 import { USER_KIND } from "./api/v1alpha1/user.ts";
 import type { ExecutorParts } from "./execute/context.ts";
 import { copyIssuer } from "./execute/issuer.ts";
+import { KeptTokens } from "./execute/kept-tokens.ts";
 import { executeForTenant, removeTenant } from "./execute/tenant.ts";
 import { executeForUser, removeFormerUsers } from "./execute/user.ts";
 import { type AccessObjects, accessObjects } from "./observe/access-objects.ts";
@@ -12,11 +13,20 @@ import { type AwaitedObjects, AwaitedAccess, isBeingRestored } from "./observe/a
 import { clusterInfo, secretData } from "./observe/object-info.ts";
 import type { ServiceAccountIssuer } from "./observe/service-account-issuer.ts";
 import { observeTenants } from "./observe/tenants.ts";
-import { observeUser, type OpenCluster, type UserSnapshot, withSecret } from "./observe/user.ts";
+import {
+  observeUser,
+  type OpenCluster,
+  tokensIn,
+  type UserSecrets,
+  type UserSnapshot,
+  withSecrets,
+} from "./observe/user.ts";
 import { ACCESS_VERSION } from "./plan/access.ts";
+import type { KeptUser } from "./plan/kept-tokens.ts";
 import type { ClusterInfo } from "./plan/observed.ts";
 import { authNotOn, type Outcome, outcome, type OutcomeStatus } from "./plan/outcome.ts";
 import { isPaused } from "./plan/plan.ts";
+import { GRACE_MS } from "./plan/status/health.ts";
 import {
   exclusion,
   formerTenants,
@@ -28,6 +38,7 @@ import {
 } from "./plan/tenant.ts";
 import {
   hasServiceAccounts,
+  outdatedForHub,
   planPermissions,
   planUser,
   type UserState,
@@ -49,6 +60,12 @@ export interface AccessReconcilerParts extends Pick<
   readonly events: EventRecorder;
   readonly log: Logger;
   readonly issuer: ServiceAccountIssuer;
+}
+
+/** One reconcile of a cluster's users, which collects their tokens by the name of the user. */
+interface Pass {
+  readonly cluster: ClusterInfo;
+  readonly users: Map<string, KeptUser>;
 }
 
 /** Polling interval. Secrets, the API server's signing keys and the cluster's own state cannot be watched. */
@@ -117,7 +134,7 @@ export class AccessReconciler {
     if (cluster === undefined || cluster.deleting) {
       const message = `ConcordCluster ${name} not found in namespace ${namespace}. Create it, or recreate this object for another cluster`;
       const results = await this.#reportAll(objects, outcome("waiting", "NoCluster", message), signal);
-      return results.some(({ state }) => state === "unseen") ? nextRequeue(results) : {};
+      return results.length > 1 ? nextRequeue(results) : {};
     }
     const isUnused = objects.users.length === 0 && (objects.tenants ?? []).length === 0;
     // An older CRD has no field for the version. In that case only the members know whether there are users to remove.
@@ -125,11 +142,19 @@ export class AccessReconciler {
     const open = await this.#open(cluster, restoredUid !== undefined, signal).catch(
       (error: unknown) => outcomeOfFailure(error) ?? this.#unexpected(error, signal),
     );
-    return nextRequeue(
+    const failed = (error: unknown): Outcome => outcomeOfFailure(error) ?? this.#unexpected(error, signal);
+    const users = new Map(stayingUsers(objects).map((user) => [userName(user), { uid: user.uid }]));
+    const pass: Pass = { cluster, users };
+    const results =
       "access" in open
-        ? await this.#reconcileAll(open, objects, awaited)
-        : await this.#reportAll(objects, open, signal),
-    );
+        ? await this.#reconcileAll(open, objects, awaited, pass)
+        : await this.#reportAll(objects, open, signal);
+    const isAwaited = (username: string): boolean => objects.mayBeHidden(username) || awaited.user(username);
+    const keep = async (): Promise<undefined> => {
+      const kept = await KeptTokens.read(this.#parts, cluster, signal);
+      await kept.update({ users: pass.users, isAwaited }, signal);
+    };
+    return nextRequeue([...results, isPaused(cluster) ? undefined : await keep().catch(failed)]);
   }
 
   async #open(cluster: ClusterInfo, isRestored: boolean, signal: AbortSignal): Promise<OpenCluster | Outcome> {
@@ -159,6 +184,7 @@ export class AccessReconciler {
     open: OpenCluster,
     objects: AccessObjects,
     awaited: AwaitedObjects,
+    pass: Pass,
   ): Promise<(Outcome | undefined)[]> {
     const { users, tenants } = objects;
     const failed = (error: unknown): Outcome => outcomeOfFailure(error) ?? this.#unexpected(error, open.signal);
@@ -181,10 +207,11 @@ export class AccessReconciler {
       begun.set(
         user,
         obstacleOf(user, objects) ??
+          outdatedForHub(pass.cluster, user) ??
           (await this.#reconcilePermissions(open, user, tenantResults, issuerResult).catch(failed)),
       );
     for (const [user, partial] of begun) {
-      const result = "type" in partial ? partial : await this.#reconcileUser(open, partial).catch(failed);
+      const result = "type" in partial ? partial : await this.#reconcileUser(open, partial, pass).catch(failed);
       results.push(await this.#reportUser(user, result, open.signal));
     }
     return results;
@@ -221,20 +248,33 @@ export class AccessReconciler {
     return CONFLICT;
   }
 
-  async #reconcileUser(open: OpenCluster, before: UserSnapshot): Promise<UserOutcome> {
+  async #reconcileUser(open: OpenCluster, before: UserSnapshot, { cluster, users }: Pass): Promise<UserOutcome> {
     const { secrets, client, failpoint } = this.#parts;
-    const place = [before.user.namespace, userSecretName(before.user.name), open.signal] as const;
+    const { user } = before;
+    const kept = open.isBeingRestored ? await KeptTokens.read(this.#parts, cluster, open.signal) : undefined;
+    const secretsOf = async (ageMsMax: number): Promise<UserSecrets> => {
+      const read = (name: string) => secrets.get(user.namespace, name, open.signal, ageMsMax);
+      const { secretRef } = user.spec.token ?? {};
+      const provided = secretRef && (await read(secretRef.name));
+      return { own: await read(userSecretName(user.name)), provided, inheritedTokens: kept?.inherited(userName(user)) };
+    };
+    const finish = ({ secretObject, stored }: UserSnapshot, result: UserOutcome): UserOutcome => {
+      // A disabled user must not come back enabled, with its old token.
+      const tokens = stored?.disabled === true ? undefined : secretObject && tokensIn(secretObject);
+      if (result.secret !== undefined) users.set(userName(user), { uid: user.uid, tokens: tokens ?? null });
+      return result;
+    };
     // A cached Secret is enough to see that nothing needs doing. Actions need a fresh one, because they revoke any
     // token that it does not contain.
-    const cachedPlan = planUser(withSecret(open, before, await secrets.get(...place, RESYNC_MS)), Date.now());
-    const needsFreshSecret =
-      cachedPlan.type !== "outcome" || cachedPlan.state === "stalled" || cachedPlan.reason === "WaitingForSecret";
-    if (!needsFreshSecret) return cachedPlan;
+    const cached = withSecrets(open, before, await secretsOf(RESYNC_MS));
+    const cachedPlan = planUser(cached, Date.now());
+    if (cachedPlan.type === "outcome" && cachedPlan.state !== "stalled" && cachedPlan.secret !== undefined)
+      return finish(cached, cachedPlan);
     for (let count = 0; count < ACTIONS_MAX; count += 1) {
-      const secret = await secrets.read(...place);
-      const seen = withSecret(open, await observeUser(open, before), secret);
+      const fresh = await secretsOf(0);
+      const seen = withSecrets(open, await observeUser(open, before), fresh);
       const next = planUser(seen, Date.now());
-      if (next.type === "outcome") return next;
+      if (next.type === "outcome") return finish(seen, next);
       await executeForUser({ ...open, client, failpoint }, seen, next);
     }
     return CONFLICT;
@@ -362,7 +402,11 @@ async function reconcileTenant(open: OpenCluster, tenant: TenantInfo, before: Ob
 
 function nextRequeue(results: readonly (Outcome | undefined)[]): ReconcileResult {
   const waits = results.map((result) =>
-    result?.state === "unseen" ? REQUEUE_MS : (result?.dueAt ?? Infinity) - Date.now(),
+    result?.state === "unseen"
+      ? REQUEUE_MS
+      : result?.state === "waiting"
+        ? GRACE_MS
+        : (result?.dueAt ?? Infinity) - Date.now(),
   );
   return { requeueAfterMs: Math.max(1, Math.min(RESYNC_MS, ...waits)) };
 }

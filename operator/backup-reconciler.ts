@@ -106,7 +106,7 @@ export class BackupReconciler {
 
   async reconcileSchedule(key: string, signal: AbortSignal): Promise<ReconcileResult> {
     const { namespace, name } = splitKey(key);
-    const { schedules, backups } = this.#parts.caches.in(namespace);
+    const { schedules, backups, clusters } = this.#parts.caches.in(namespace);
     const object = schedules.get(key);
     const { metrics } = this.#parts;
     if (object?.spec === undefined) {
@@ -118,7 +118,8 @@ export class BackupReconciler {
     const now = this.#now();
     const info = { ...identityOf(object), spec, status };
     const runs = runsOf(spec.schedule, spec.timeZone, now);
-    const plan = planSchedule({ schedule: info, backups: present.map(backupInfo), runs }, now);
+    const lacksCluster = clusters.get(objectKey(namespace, spec.clusterRef.name)) === undefined;
+    const plan = planSchedule({ schedule: info, backups: present.map(backupInfo), runs, lacksCluster }, now);
     const { client } = this.#parts;
     metrics.backupDue.set({ namespace, name }, dueSince(plan.status) / 1000);
     return requeueOnConflict(async () => {

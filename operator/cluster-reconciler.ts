@@ -12,6 +12,7 @@ import { type Action, isDecisive } from "./plan/actions.ts";
 import type { Observed } from "./plan/observed.ts";
 import { planOperations } from "./plan/operation.ts";
 import { plan, type Plan } from "./plan/plan.ts";
+import { GRACE_MS, isUnsettled } from "./plan/status/health.ts";
 import { isConflict, isNamespaceTerminating, isNotFound } from "./runtime/api-error.ts";
 import { CHANNELS, traced } from "./runtime/channels.ts";
 import type { ReconcileResult } from "./runtime/controller.ts";
@@ -93,7 +94,7 @@ export class ClusterReconciler {
     } catch (error) {
       if (!isConflict(error) && !isNotFound(error) && !isNamespaceTerminating(error)) throw error;
     }
-    return {};
+    return planned.some(({ status }) => isUnsettled(status.conditions)) ? { requeueAfterMs: GRACE_MS } : {};
   }
 
   async #execute(context: ActionContext, cluster: Cluster, next: Plan): Promise<void> {
@@ -187,7 +188,7 @@ function describe(action: Action): Record<string, string> {
   if ("target" in action) fields["member"] = action.target.memberName;
   if ("toName" in action) fields["to"] = action.toName;
   if ("podName" in action) fields["pod"] = action.podName;
-  if ("name" in action) fields["object"] = `${action.kind}/${action.name}`;
+  if ("name" in action) fields["object"] = `${"kind" in action ? action.kind : "Secret"}/${action.name}`;
   if ("reason" in action) fields["reason"] = action.reason;
   return fields;
 }

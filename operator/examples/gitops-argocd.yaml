@@ -30,8 +30,9 @@ spec:
       - CreateNamespace=true
       - ServerSideApply=true
 ---
-# The clusters, from your own repository. With operator/gitops/argocd-health.lua in the argocd-cm ConfigMap, this
-# Application becomes Healthy only when they are Ready.
+# The clusters, from your own repository. Start with a copy of operator/gitops/clusters. With
+# operator/gitops/argocd-health.lua in the argocd-cm ConfigMap, this Application is Healthy only when they serve and are
+# backed up.
 apiVersion: argoproj.io/v1alpha1
 kind: Application
 metadata:

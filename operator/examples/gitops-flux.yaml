@@ -1,4 +1,5 @@
-# Put the first two objects in the `concord/operator` folder of your repository, and clusters in `concord/clusters`.
+# Put the first two objects in the `concord/operator` folder of your repository, and a copy of
+# operator/gitops/clusters in `concord/clusters`. This needs Flux 2.5 or later.
 apiVersion: source.toolkit.fluxcd.io/v1
 kind: GitRepository
 metadata:
@@ -60,7 +61,7 @@ spec:
     kind: GitRepository
     name: flux-system
 ---
-# This is ready once all its ConcordClusters are. Applications that need a cluster can depend on it.
+# This is ready once its clusters serve and are backed up. Applications that need a cluster can depend on it.
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization
 metadata:
@@ -76,6 +77,17 @@ spec:
   # Deleting a file by mistake must not delete its cluster.
   prune: false
   wait: true
+  healthCheckExprs:
+    - apiVersion: concord.io/v1alpha1
+      kind: ConcordCluster
+      failed: &failed status.conditions.exists(c, c.type + c.status in ['HealthyFalse', 'StalledTrue'])
+      current: &current >-
+        status.conditions.all(c, !(c.type in ['Ready', 'Healthy']) || c.status == 'True' || c.reason == 'Paused')
+    - { apiVersion: concord.io/v1alpha1, kind: ConcordBackup, failed: *failed, current: *current }
+    - { apiVersion: concord.io/v1alpha1, kind: ConcordBackupSchedule, failed: *failed, current: *current }
+    - { apiVersion: concord.io/v1alpha1, kind: ConcordOperation, failed: *failed, current: *current }
+    - { apiVersion: concord.io/v1alpha1, kind: ConcordUser, failed: *failed, current: *current }
+    - { apiVersion: concord.io/v1alpha1, kind: ConcordTenant, failed: *failed, current: *current }
   sourceRef:
     kind: GitRepository
     name: flux-system

@@ -11,7 +11,7 @@ spec:
     # `kubectl get concord demo -o wide` shows the cluster ID.
     confirmClusterID: "3f0c9e5d1a2b4c68"
 ---
-# A rolling restart of all members, with the leader last.
+# A rolling restart of all members, with the leader last. The TTL does not apply while a GitOps tool tracks it.
 apiVersion: concord.io/v1alpha1
 kind: ConcordOperation
 metadata:

@@ -29,6 +29,7 @@ metadata:
   name: etcdctl
   namespace: shop
 spec:
+  automountServiceAccountToken: false
   # Retry until the cluster is available.
   restartPolicy: OnFailure
   containers:

@@ -17,12 +17,20 @@ metadata:
 spec:
   replicas: 5
   deletionProtection: true
+  # If this manifest is applied again after a loss, the cluster takes back its volumes or restores its newest backup.
+  bootstrap:
+    recover:
+      destinations:
+        - s3:
+            bucket: production-backups
+            region: eu-central-1
+            credentialsSecretRef:
+              name: backup-credentials
   storage:
     size: 20Gi
     storageClassName: fast
     retentionPolicy:
       whenDeleted: Retain
-      whenRecreated: Adopt
       whenScaled: Delete
   resources:
     requests:

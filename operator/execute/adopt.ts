@@ -1,9 +1,9 @@
 import { invariant } from "../../common/assert.ts";
 import type { SecretObject } from "../observe/shapes.ts";
-import type { AdoptAction } from "../plan/actions.ts";
-import { ownerReference } from "../resources/owner.ts";
+import type { AdoptAction, SetVolumeOwnersAction } from "../plan/actions.ts";
+import { ownerReference, volumeOwnerReference } from "../resources/owner.ts";
 import { StaleObservationError } from "../runtime/errors.ts";
-import { controllerOf, RESOURCES } from "../runtime/kubernetes-object.ts";
+import { controllerOf, isVolumeOwner, RESOURCES } from "../runtime/kubernetes-object.ts";
 import { type ActionContext, expectWrite, readLive, readLiveCluster } from "./context.ts";
 
 /** Makes the ConcordCluster the owner of an object, unless the object has got one in the meantime. */
@@ -23,4 +23,16 @@ export async function executeAdopt(context: ActionContext, { kind, name, uid }: 
   const response = await client.patchMerge<SecretObject>(type, cluster.namespace, name, { metadata }, { signal });
   if (isSecret) secrets.put(response);
   expectWrite(context, kind, response);
+}
+
+export async function executeSetVolumeOwners(context: ActionContext, action: SetVolumeOwnersAction): Promise<void> {
+  const { client, cluster, secrets, signal } = context;
+  const { name, uid, owners } = action;
+  secrets.forget(cluster.namespace, name);
+  const { resourceVersion, ownerReferences = [] } = (await readLive(context, RESOURCES.secrets, name, uid)).metadata;
+  const others = ownerReferences.filter((owner) => !isVolumeOwner(owner));
+  const metadata = { resourceVersion, ownerReferences: [...others, ...owners.map(volumeOwnerReference)] };
+  secrets.put(
+    await client.patchMerge<SecretObject>(RESOURCES.secrets, cluster.namespace, name, { metadata }, { signal }),
+  );
 }

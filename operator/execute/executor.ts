@@ -36,7 +36,7 @@ import {
 } from "./context.ts";
 import { createJob } from "./create-job.ts";
 import { executeGrantBootstrap } from "./grant-bootstrap.ts";
-import { executeAdopt } from "./adopt.ts";
+import { executeAdopt, executeSetVolumeOwners } from "./adopt.ts";
 import { readCa, writeSecret } from "./secret-write.ts";
 
 const CLIENT_SECRET_KEYS = ["ca.crt", "tls.crt", "tls.key"];
@@ -72,6 +72,8 @@ function dispatch(context: ActionContext, action: Action): Promise<void> {
       return executeLabelPod(context, action);
     case "adopt":
       return executeAdopt(context, action);
+    case "setVolumeOwners":
+      return executeSetVolumeOwners(context, action);
     case "grantFounding":
       return executeGrantBootstrap(context, action);
     case "addLearner":

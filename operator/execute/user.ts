@@ -1,3 +1,4 @@
+import { invariant } from "../../common/assert.ts";
 import { secretData } from "../observe/object-info.ts";
 import type { SecretObject } from "../observe/shapes.ts";
 import {
@@ -41,6 +42,10 @@ export async function executeForUser(context: UserContext, seen: UserSnapshot, a
         rotatedAt: action.rotatedAt,
       });
     }
+    case "writeInheritedSecret":
+      invariant(seen.inheritedTokens !== undefined, "The user has no inherited tokens");
+      // Without a cluster ID, the next plan makes the tokens valid again if they were revoked.
+      return writeUserSecret({ ...context, clusterId: "" }, seen, seen.inheritedTokens);
     case "writeSecretWithoutToken":
       return writeUserSecret(context, seen, { token: "", previous: "", rotatedAt: Date.now() });
   }
@@ -91,8 +96,8 @@ async function createToken({ access, signal }: OpenCluster, user: string, token?
   return (await access.tokens.create(request, { signal })).token;
 }
 
-function tokenOf({ secretObject }: UserSnapshot, id: string | undefined): string | undefined {
-  if (secretObject === undefined || id === undefined) return undefined;
-  const data = secretData(secretObject);
-  return [data.get("token"), data.get(PREVIOUS_TOKEN)].find((token) => tokenId(token) === id);
+function tokenOf({ secretObject, providedToken }: UserSnapshot, id: string | undefined): string | undefined {
+  if (id === undefined) return undefined;
+  const data = secretObject && secretData(secretObject);
+  return [providedToken, data?.get("token"), data?.get(PREVIOUS_TOKEN)].find((token) => tokenId(token) === id);
 }

@@ -1,6 +1,6 @@
--- Argo CD health check for ConcordClusters, ConcordBackups, ConcordBackupSchedules, ConcordUsers and ConcordTenants.
--- In the argocd-cm ConfigMap, set it as resource.customizations.health.concord.io_ConcordCluster, and likewise for the
--- other kinds.
+-- Argo CD health check for all Concord resources. In the argocd-cm ConfigMap, set it as
+-- resource.customizations.health.concord.io_<kind> for ConcordCluster, ConcordBackup, ConcordBackupSchedule,
+-- ConcordOperation, ConcordUser and ConcordTenant.
 local status = obj.status or {}
 if status.observedGeneration ~= obj.metadata.generation then
   return { status = "Progressing", message = "Waiting for the operator" }
@@ -11,24 +11,21 @@ for _, condition in ipairs(status.conditions or {}) do
   conditions[condition.type] = condition
 end
 
-local function holds(type)
-  return conditions[type] ~= nil and conditions[type].status == "True"
+local health = conditions.Healthy
+if health ~= nil then
+  local names = { True = "Healthy", False = "Degraded", Unknown = "Progressing" }
+  return { status = health.reason == "Paused" and "Suspended" or names[health.status], message = health.message }
 end
 
-local progressing = conditions.Progressing
-if progressing ~= nil and progressing.reason == "Paused" then
+-- An operator older than 0.5.0 wrote this status.
+local progressing, stalled, ready = conditions.Progressing or {}, conditions.Stalled or {}, conditions.Ready or {}
+if progressing.reason == "Paused" then
   return { status = "Suspended", message = progressing.message }
 end
-if holds("Stalled") then
-  return { status = "Degraded", message = conditions.Stalled.message }
+if stalled.status == "True" then
+  return { status = "Degraded", message = stalled.message }
 end
-if holds("Ready") then
-  local pending = holds("UpdatePending") and conditions.UpdatePending or conditions.Ready
-  return { status = "Healthy", message = pending.message }
-end
-local ready = conditions.Ready or { message = "" }
--- Waiting does not fix an invalid schedule or a lost quorum.
 if ready.reason == "InvalidSchedule" or ready.reason == "QuorumLost" then
   return { status = "Degraded", message = ready.message }
 end
-return { status = "Progressing", message = ready.message }
+return { status = ready.status == "True" and "Healthy" or "Progressing", message = ready.message or "" }

@@ -1,5 +1,6 @@
 import { listsNamespace, type TenantInfo } from "../plan/tenant.ts";
 import type { UserState } from "../plan/user.ts";
+import { ANNOTATION } from "../resources/labels.ts";
 import { originOfUser } from "../resources/names.ts";
 import { splitKey } from "../runtime/kubernetes-object.ts";
 import type { Caches } from "./caches.ts";
@@ -24,7 +25,10 @@ export function accessObjects(caches: Caches, key: string): AccessObjects {
   const { namespace } = splitKey(key);
   const found = caches.naming(key);
   const users = found.users
-    .map((each) => ({ ...identityOf(each), spec: each.spec, status: each.status ?? {} }))
+    .map((each) => {
+      const isOfHub = each.metadata.annotations?.[ANNOTATION.hub] === "true";
+      return { ...identityOf(each), spec: each.spec, status: each.status ?? {}, isOfHub };
+    })
     .filter(({ deleting }) => !deleting);
   const listed = found.tenants
     .map((each) => ({ ...identityOf(each), spec: each.spec, status: each.status ?? {} }))

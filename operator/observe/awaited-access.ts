@@ -1,4 +1,5 @@
 import { listsNamespace, type TenantInfo } from "../plan/tenant.ts";
+import { parseTime } from "../plan/time.ts";
 import type { UserState } from "../plan/user.ts";
 import { originOfUser, userName } from "../resources/names.ts";
 import type { Cluster } from "./caches.ts";
@@ -17,7 +18,10 @@ const NONE: AwaitedObjects = { user: () => false, tenant: () => false };
 /** Whether a ConcordCluster has recently adopted the identity and data of an earlier one. */
 export function isBeingRestored(cluster: Cluster, now: number): boolean {
   const { uid, createdAt } = identityOf(cluster);
-  return clusterInfo(cluster).uid !== uid && now < createdAt + RESTORE_MS_MAX;
+  const { bootstrapTime = "" } = cluster.status ?? {};
+  // A cluster can wait for a long time before it takes back its volumes.
+  const startedAt = Math.max(createdAt, parseTime(bootstrapTime) ?? now);
+  return clusterInfo(cluster).uid !== uid && now < startedAt + RESTORE_MS_MAX;
 }
 
 /**

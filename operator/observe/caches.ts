@@ -168,9 +168,10 @@ export class Caches {
   onClusterChange(enqueue: (key: string) => void): void {
     for (const set of this.#sets.values()) {
       set.clusters.onChange(({ object }) => enqueue(keyOf(object)));
-      set.operations.onChange(({ object }) =>
-        enqueue(objectKey(object.metadata.namespace ?? "", object.spec.clusterRef.name)),
-      );
+      for (const store of [set.operations, set.schedules] as Pick<Store<Operation | Schedule>, "onChange">[])
+        store.onChange(({ object }) =>
+          enqueue(objectKey(object.metadata.namespace ?? "", object.spec?.clusterRef.name ?? "")),
+        );
       const { pods, statefulSets, volumeClaims, configMaps, services, serviceAccounts, podDisruptionBudgets } = set;
       const children = [pods, statefulSets, volumeClaims, configMaps, services, serviceAccounts, podDisruptionBudgets];
       for (const store of children as Pick<Store<KubernetesObject>, "onChange">[]) {
@@ -184,7 +185,13 @@ export class Caches {
 
   /** Calls `backup` or `schedule` with the key of each object that a change affects. */
   onBackupChange(backup: (key: string) => void, schedule: (key: string) => void): void {
-    for (const { backups, schedules } of this.#sets.values()) {
+    for (const { backups, schedules, clusters } of this.#sets.values()) {
+      clusters.onChange(({ type, object: { metadata } }) => {
+        if (type === "modified") return;
+        for (const each of schedules.values())
+          if (each.metadata.namespace === metadata.namespace && each.spec?.clusterRef.name === metadata.name)
+            schedule(keyOf(each));
+      });
       schedules.onChange(({ object }) => schedule(keyOf(object)));
       backups.onChange(({ object }) => {
         backup(keyOf(object));

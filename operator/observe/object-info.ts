@@ -10,7 +10,7 @@ import type {
 import { withIdentity } from "../plan/identity/identify.ts";
 import { ANNOTATION } from "../resources/labels.ts";
 import { CONTAINER_NAME } from "../resources/names.ts";
-import { controllerOf, type KubernetesObject } from "../runtime/kubernetes-object.ts";
+import { controllerOf, isVolumeOwner, type KubernetesObject } from "../runtime/kubernetes-object.ts";
 import type { Cluster } from "./caches.ts";
 import { type CaKey, certificateInfoOf } from "./certificate-info.ts";
 import { podProblem } from "./pod-problem.ts";
@@ -53,6 +53,7 @@ export function objectInfo(kind: string, object: KubernetesObject, lastApplied: 
     labels: metadata.labels ?? {},
     annotations: metadata.annotations ?? {},
     controllerUid: controllerOf(object)?.uid,
+    volumeOwnerUids: (metadata.ownerReferences ?? []).filter(isVolumeOwner).map(({ uid }) => uid),
     lastApplied,
   };
 }

@@ -67,10 +67,12 @@ import type { LastAppliedMemory } from "./last-applied.ts";
 import { maintenanceAt } from "./maintenance.ts";
 import type { MemberClients } from "./member-clients.ts";
 import { type JobSources, observeJob } from "./jobs.ts";
-import { restoreSource } from "./restore-source.ts";
+import { DeletionPolicy } from "./deletion-policy.ts";
+import { initialSource, restoreSource } from "./restore-source.ts";
 import { Incidents, stuckObjects } from "./incidents.ts";
 import { Nodes } from "./nodes.ts";
 import { operationsOf } from "./operations.ts";
+import { observeSearches } from "./searches.ts";
 import type { PodObject, SecretObject } from "./shapes.ts";
 import { ShipperClient } from "./shipper-client.ts";
 import { shipperSecretsVersion } from "./shipper-secrets.ts";
@@ -98,12 +100,14 @@ export class Observer {
   readonly #nodes: Nodes;
   readonly #incidents: Incidents;
   readonly #shipperClient: ShipperClient;
+  readonly #deletionPolicy: DeletionPolicy;
 
   constructor(parts: ObserverParts) {
     this.#parts = parts;
     this.#nodes = new Nodes(parts.client);
     this.#incidents = new Incidents(parts.client);
     this.#shipperClient = new ShipperClient(parts.client, this.#incidents);
+    this.#deletionPolicy = new DeletionPolicy(parts.client);
   }
 
   /**
@@ -173,6 +177,12 @@ export class Observer {
       hashes: await this.#hashes(name, pods, current, signal),
       restoration,
       leftovers,
+      ...(await observeSearches(this.#jobSources, caches, { cluster: info, settings, leftovers }, signal)),
+      // The policy is cluster-scoped, so a namespaced operator cannot read it.
+      isDeletionPolicyInstalled:
+        info.spec.deletionProtection === true && caches.watchesAll
+          ? await this.#deletionPolicy.isInstalled(signal)
+          : undefined,
       verification: current?.spec.restore && (await this.#verification(name, current, signal)),
       shipper,
       shipperSecretsVersion: await shipperSecretsVersion(this.#parts.secrets, info, shipperSet, signal),
@@ -204,9 +214,9 @@ export class Observer {
   }
 
   async #restoration(set: CacheSet, info: ClusterInfo, signal: AbortSignal): Promise<Restoration | undefined> {
-    const { namespace, spec, status } = info;
+    const { namespace, status } = info;
     const { renewal, founding, bootstrapTime } = status;
-    const desired = spec.bootstrap?.restore;
+    const desired = initialSource(info);
     if (bootstrapTime !== undefined || (renewal === undefined && desired === undefined)) return undefined;
     const names = renewal === undefined ? desired?.volumeClaimNames : undefined;
     const isBackup = renewal === undefined && names === undefined;

@@ -60,3 +60,11 @@ export function restoreSource(
   }
   return { source: { destination: keyed(spec.destination), location: status.location, ...target }, fault: "" };
 }
+
+/** Returns the data that a cluster without a renewal is bootstrapped from, or undefined if it starts empty. */
+export function initialSource({ spec, status }: ClusterInfo): RestoreSource | undefined {
+  const { destination, path } = status.recovery ?? {};
+  return (
+    spec.bootstrap?.restore ?? (destination !== undefined && path !== undefined ? { destination, path } : undefined)
+  );
+}

@@ -1,7 +1,6 @@
 import { isIPv6 } from "node:net";
 import { obstacleOf } from "../plan/backups/obstacle.ts";
-import type { ShipperReport } from "../plan/backups/shipper-report.ts";
-import type { ShipperInfo, ShipperPod } from "../plan/observed.ts";
+import type { ShipperInfo, ShipperPod, ShipperReport } from "../plan/backups/shipper-report.ts";
 import { ANNOTATION } from "../resources/labels.ts";
 import { type ClusterName, METRICS_PORT, podName, objectUid } from "../resources/names.ts";
 import { controllerOf, RESOURCES } from "../runtime/kubernetes-object.ts";

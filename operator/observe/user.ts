@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { type AccessClient, ConcordError, type Permission, type UserInfo } from "../../node/client/index.ts";
 import { permittedKeys } from "../../node/client/permitted-keys.ts";
 import { prefixRange } from "../../node/client/store/prefix-range.ts";
+import type { KeptToken } from "../api/v1alpha1/records.ts";
 import type { UserPermission } from "../api/v1alpha1/user.ts";
 import type { AuthSettings } from "../plan/observed.ts";
 import type { ObservedUser, UserState, UserSecretInfo } from "../plan/user.ts";
@@ -36,9 +37,19 @@ export interface UserSnapshot extends ObservedUser {
   readonly prefix: string;
   readonly permissions: Permission[];
   readonly secretObject: SecretObject | undefined;
+  readonly inheritedTokens?: KeptToken["tokens"] | undefined;
+  readonly providedToken?: string | undefined;
 }
 
-/** Observes a user without its Secret, which `withSecret` adds. */
+/** The Secrets that a user's tokens can come from. */
+export interface UserSecrets {
+  readonly own: SecretObject | undefined;
+  /** The Secret of `spec.token.secretRef`. */
+  readonly provided: SecretObject | undefined;
+  readonly inheritedTokens: KeptToken["tokens"] | undefined;
+}
+
+/** Observes a user without its Secrets, which `withSecrets` adds. */
 export async function observeUser(
   open: OpenCluster,
   { user, prefix, issuerFault }: Pick<UserSnapshot, "user" | "prefix" | "issuerFault">,
@@ -70,15 +81,43 @@ export async function observeUser(
   };
 }
 
-export const withSecret = (
+export const withSecrets = (
   open: OpenCluster,
   seen: UserSnapshot,
-  secretObject: SecretObject | undefined,
+  { own, provided, inheritedTokens }: UserSecrets,
 ): UserSnapshot => ({
   ...seen,
-  secretObject,
-  secret: secretObject && secretInfo(open, seen.user, secretObject),
+  secretObject: own,
+  secret: own && secretInfo(open, seen.user, own),
+  inheritedTokens,
+  hasInheritedTokens: inheritedTokens !== undefined,
+  ...providedToken(seen.user, provided, own && tokensIn(own)?.token),
 });
+
+function providedToken(
+  { spec }: UserState,
+  secret: SecretObject | undefined,
+  current: string | undefined,
+): Pick<UserSnapshot, "provided" | "providedToken"> {
+  const name = spec.token?.secretRef?.name;
+  if (name === undefined) return {};
+  const unusable = (fault: string) => ({ provided: { fault: `Secret ${name} ${fault}` } });
+  if (secret === undefined) return unusable("not found. Create it, or correct spec.token.secretRef");
+  const token = secretData(secret).get("token")?.trim();
+  const id = tokenId(token);
+  if (id === undefined) return unusable("has no valid key token. Set it to cnc_, 12 random hex digits, _ and 64 more");
+  if (id === tokenId(current) && token !== current)
+    return unusable("has another token with the same ID. Replace both parts");
+  return { provided: { id }, providedToken: token };
+}
+
+/** Returns the tokens in a user's Secret, or undefined if it has none. */
+export function tokensIn(secret: SecretObject): KeptToken["tokens"] | undefined {
+  const data = secretData(secret);
+  const [token = "", previous = ""] = [data.get("token"), data.get(PREVIOUS_TOKEN)];
+  const rotatedAt = Date.parse(secret.metadata.annotations?.[ANNOTATION.rotatedAt] ?? "") || 0;
+  return token === "" ? undefined : { token, previous, rotatedAt };
+}
 
 const NOT_FOUND = [
   "CONCORD_USER_NOT_FOUND",

@@ -17,7 +17,8 @@ export type SupportingAction =
   | IssueLeavesAction
   | CopyClientSecretAction
   | LabelPodAction
-  | AdoptAction;
+  | AdoptAction
+  | SetVolumeOwnersAction;
 
 /** A plan has at most one of these, because they change membership, leadership, pods, volumes or history. */
 export type DecisiveAction =
@@ -130,6 +131,14 @@ export interface AdoptAction {
   readonly kind: string;
   readonly name: string;
   readonly uid: string;
+}
+
+/** Replaces the PVCs among the owners of a Secret. */
+export interface SetVolumeOwnersAction {
+  readonly type: "setVolumeOwners";
+  readonly name: string;
+  readonly uid: string;
+  readonly owners: readonly { readonly name: string; readonly uid: string }[];
 }
 
 /** Identifies the member whose admin API the executor calls. */
@@ -251,6 +260,7 @@ const SUPPORTING: ReadonlySet<Action["type"]> = new Set([
   "copyClientSecret",
   "labelPod",
   "adopt",
+  "setVolumeOwners",
 ]);
 
 export function isDecisive(action: Action): action is DecisiveAction {

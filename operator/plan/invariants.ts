@@ -7,6 +7,7 @@ import {
   describeVolumes,
   recreateAdvice,
   restoreAdvice,
+  type RetainedCluster,
   retainedClusters,
 } from "./identity/retained.ts";
 import type { ReportedMember } from "./observed.ts";
@@ -253,9 +254,12 @@ const NO_VOLUMES =
 
 /** **FoundOnce**: blocks an empty bootstrap if volumes that the cluster should adopt appeared after its creation. */
 export function mayStartEmpty({ observed, firstSerial }: View): BlockedStep | undefined {
-  const late = adoptableCluster(observed.cluster.spec, retainedClusters(observed.leftovers));
-  if (late === undefined || firstSerial > 1) return undefined;
-  const message = `The PVCs ${late.claimNames.join(", ")} appeared after the cluster was created. To continue with their data, delete this ConcordCluster and create it again`;
+  const late = adoptableCluster(observed.cluster, retainedClusters(observed.leftovers));
+  return late === undefined || firstSerial > 1 ? undefined : lateVolumes(late);
+}
+
+export function lateVolumes({ claimNames }: RetainedCluster): BlockedStep {
+  const message = `The PVCs ${claimNames.join(", ")} appeared after the cluster was created. To continue with their data, delete this ConcordCluster and create it again`;
   return blocked("Founding", "FoundOnce", message, { terminal: true });
 }
 

@@ -3,7 +3,7 @@ import type { ConcordClusterSpec } from "../api/v1alpha1/cluster.ts";
 import type { ConcordClusterStatus } from "../api/v1alpha1/cluster-status.ts";
 import type { ConcordOperationSpec, ConcordOperationStatus } from "../api/v1alpha1/operation.ts";
 import type { CaKind, ClusterName } from "../resources/names.ts";
-import type { ShipperReport } from "./backups/shipper-report.ts";
+import type { ShipperInfo } from "./backups/shipper-report.ts";
 
 /**
  * The complete input of `plan`. Times are Unix milliseconds. Nothing here is guessed: anything that could not be
@@ -56,6 +56,14 @@ export interface Observed {
   readonly shipper: ShipperInfo | undefined;
   /** Changes with the Secrets that the shipper reads at startup. */
   readonly shipperSecretsVersion?: string | undefined;
+  /** The destinations of the cluster's ConcordBackupSchedules. */
+  readonly scheduledDestinations?: readonly BackupDestination[] | undefined;
+  /** The existing Jobs that look for the data of an earlier cluster. */
+  readonly searchJobs?: readonly JobInfo[] | undefined;
+  /** The name of a ConcordUser through which a hub uses the cluster. */
+  readonly hubUser?: string | undefined;
+  /** Undefined if the cluster has no `deletionProtection`, or the policy cannot be read. */
+  readonly isDeletionPolicyInstalled?: boolean | undefined;
   /** 16 cryptographically random hex digits, new for each observation. Used only if a cluster ID is needed. */
   readonly proposedClusterId: string;
 }
@@ -77,6 +85,8 @@ export interface OperationInfo extends ObjectIdentity {
   readonly status: ConcordOperationStatus;
   /** The annotation `concord.io/operation-record`. */
   readonly record?: string | undefined;
+  /** Whether a GitOps tool would create the object again if it were deleted. */
+  readonly isTracked?: boolean;
 }
 
 /** One member's hash of its data at the requested revision. */
@@ -138,6 +148,8 @@ export interface ObjectInfo {
   readonly annotations: Readonly<Record<string, string>>;
   /** UID of the object's controller. */
   readonly controllerUid: string | undefined;
+  /** UIDs of the PVCs that also own the object. */
+  readonly volumeOwnerUids?: readonly string[];
   /** This process's last apply, kept in memory: the manifest's hash and the response's resourceVersion. */
   readonly lastApplied: { readonly hash: string; readonly resourceVersion: string } | undefined;
 }
@@ -407,33 +419,4 @@ export interface Restoration {
 export interface RetainedVolume {
   readonly claimName: string;
   readonly job: JobInfo | undefined;
-}
-
-export interface ShipperInfo {
-  readonly pod: ShipperPod | undefined;
-  /** The reason why the pod is missing or not running, or empty if it is unknown. */
-  readonly problem: string;
-  /** The same problem, if it keeps the pod from starting. */
-  readonly obstacle?: Obstacle | undefined;
-  /** The current minute since the epoch, while the pod is being refused. */
-  readonly retryMinute?: number | undefined;
-  readonly report: ShipperReport | undefined;
-  /** How long the last revision has been unchanged, measured only by this process's clock. */
-  readonly unchangedMs?: number | undefined;
-  /** The last report that this process received, possibly from an earlier pod. */
-  readonly lastReport: ShipperReport | undefined;
-}
-
-/** The pod that runs a cluster's continuous backup. */
-export interface ShipperPod {
-  readonly name: string;
-  readonly uid: string;
-  readonly nodeName: string | undefined;
-  readonly deleting: boolean;
-  /** Whether the pod is still terminating well after its grace period. */
-  readonly overdue: boolean;
-  /** Hash of the template that the pod was created from. */
-  readonly templateHash: string | undefined;
-  /** Whether Kubernetes has lost contact with the pod's node. */
-  readonly isNodeSilent: boolean;
 }

@@ -3,7 +3,7 @@ import type { ConcordOperationStatus } from "../api/v1alpha1/operation.ts";
 import { unblocked } from "./backups/blocked-jobs.ts";
 import { finiteStatus, isOver, type Outcome } from "./backups/finite.ts";
 import type { ClusterName } from "../resources/names.ts";
-import { carriedOver, operationRecord } from "./identity/operation-record.ts";
+import { carriedOver, operationRecord, syncedAgain } from "./identity/operation-record.ts";
 import type { OperationInfo } from "./observed.ts";
 import { planRenewal } from "./members/rebootstrap.ts";
 import { obstacleIn, type Step } from "./step.ts";
@@ -47,7 +47,8 @@ export function currentTasks(view: View, now: number): ReadonlyMap<string, TaskP
   return new Map(
     active.map((each) => [
       each.uid,
-      carriedOver(cluster, each) ?? (isRenewal(each) ? renewalTask(view, each) : planTask(view, each, now)),
+      carriedOver(cluster, each) ??
+        (isRenewal(each) ? renewalTask(view, each) : (syncedAgain(cluster, each) ?? planTask(view, each, now))),
     ]),
   );
 }
@@ -78,7 +79,7 @@ export function planOperations(
       const task = tasks.get(operation.uid);
       if (task !== undefined) return { ...rest, ...advance(operation, task, pass.chosen, now) };
       const obstacle = operation === current ? pass.obstacle : `Waiting for ConcordOperation ${current?.name ?? ""}`;
-      return { ...rest, status: pending(operation, obstacle ?? "", now) };
+      return { ...rest, status: pending(operation, obstacle ?? "", now, pass.cluster === undefined) };
     })
     .map((planned) => {
       const { operation, status } = planned;
@@ -87,8 +88,13 @@ export function planOperations(
 }
 
 /** Returns the status of an operation that cannot start yet. */
-export const pending = (operation: OperationInfo, why: string, now: number): ConcordOperationStatus =>
-  finiteStatus(operation, unknown("Pending", why), { task: taskOf(operation.spec) }, now);
+export const pending = (
+  operation: OperationInfo,
+  why: string,
+  now: number,
+  lacksCluster = false,
+): ConcordOperationStatus =>
+  finiteStatus(operation, { ...unknown("Pending", why), lacksCluster }, { task: taskOf(operation.spec) }, now);
 
 function advance(
   operation: OperationInfo,
@@ -127,7 +133,9 @@ function advance(
 
 const unknown = (reason: string, message: string): Outcome => ({ succeeded: "Unknown", reason, message });
 
-function hasExpired({ spec, status }: OperationInfo, now: number): boolean {
+function hasExpired({ spec, status, isTracked }: OperationInfo, now: number): boolean {
+  // The object is the record that the operation has run.
+  if (isTracked === true) return false;
   const endedAt = parseTime(status.completionTime ?? "");
   const { ttlSecondsAfterFinished: seconds } = spec;
   return seconds !== undefined && endedAt !== undefined && now >= endedAt + seconds * 1000;

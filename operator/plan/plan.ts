@@ -9,6 +9,10 @@ import { planClientCopies } from "./certificates/client-copies.ts";
 import { planChildren, unwantedObject } from "./children.ts";
 import { unblockedRestore } from "./backups/blocked-jobs.ts";
 import { shipperDueAt } from "./backups/continuous-backup.ts";
+import { planEarlierBackup } from "./backups/earlier-backup.ts";
+import { planRecovery } from "./backups/recovery.ts";
+import { discardKeptCa, planCaOwners } from "./identity/kept-ca.ts";
+import { isUnsettled } from "./status/health.ts";
 import { planEvents, type PlannedEvent } from "./status/events.ts";
 import { fenceStep } from "./members/fencing.ts";
 import { bootstrapStep } from "./members/bootstrap.ts";
@@ -69,7 +73,7 @@ const REQUEUE_STEADY_MS = 20_000;
 /**
  * Decides the next step for one cluster. This is a pure function: the same observation gives the same plan.
  *
- * Checks run in order of importance: ownership, bootstrap, lost members, size, and pod template. The first step found
+ * Checks run in order of importance: the data to start from, ownership, bootstrap, lost members, size, and pod template. The first step found
  * ends the reconcile, so at most one change of membership, leadership or running pods is in progress.
  *
  * @param now - Unix milliseconds
@@ -81,14 +85,16 @@ export function plan(observed: Observed, now: number): Plan {
   if (isStatusObsolete(observed)) return { ...idle(observed, REQUEUE_PENDING_MS), status: {} };
   const view = buildView(observed);
   const paused = isPaused(cluster);
-  const obstacle = paused ? "The cluster is paused" : view.hibernating ? "The members are stopped" : undefined;
+  const first = paused ? undefined : (planRecovery(view) ?? discardKeptCa(view));
+  const stopped = paused ? "The cluster is paused" : view.hibernating ? "The members are stopped" : undefined;
+  const obstacle = stopped ?? (first && "The cluster has no members yet");
   const tasks = obstacle === undefined ? currentTasks(view, now) : new Map<string, TaskPlan>();
   const task = tasks.get(currentOperation(observed.operations)?.uid ?? "");
   if (task?.type === "renew") {
     return plan({ ...observed, cluster: { ...cluster, status: renewedStatus(view, task.renewal) } }, now);
   }
-  const step = paused ? undefined : nextStep(view, task?.type === "step" ? task.step : undefined);
-  const frozen = paused || (step?.type === "blocked" && FREEZING.has(step.invariant));
+  const step = paused ? undefined : (first?.step ?? nextStep(view, task?.type === "step" ? task.step : undefined));
+  const frozen = paused || first !== undefined || (step?.type === "blocked" && FREEZING.has(step.invariant));
   const created = frozen ? [] : missingSerials(view);
   const discarded = new Set(discardedMembers(view).map((member) => member.name));
   const windowAt = step?.type === "held" ? observed.maintenance.changesAt : undefined;
@@ -96,7 +102,8 @@ export function plan(observed: Observed, now: number): Plan {
   const tls = planTls(view, memberNames(view, created, discarded), rotation, now);
   const copies = planClientCopies(view, now);
   const certificates = [...tls.actions, ...copies.actions];
-  const desired = frozen ? [] : planActions(view, step, { created, discarded, certificates });
+  const preparing = first?.action === undefined ? [] : [first.action];
+  const desired = frozen ? preparing : planActions(view, step, { created, discarded, certificates });
   const rejected = desired.flatMap((action) => rejectionOf(action) ?? []);
   // A conflict is reported even while the object happens to match, between two of the other controller's writes.
   const rejections = [...rejected, ...observed.rejections.filter(({ reason }) => reason === "FieldConflict")];
@@ -111,12 +118,12 @@ export function plan(observed: Observed, now: number): Plan {
     actions,
     requeueAfterMs: requeueAfter(
       status,
-      isProgressing(step) || tasks.size > 0 || actions.length > 0,
+      isProgressing(step) || isUnsettled(status.conditions) || tasks.size > 0 || actions.length > 0,
       [tls.nextDueAt, copies.nextDueAt, windowAt, shipperDueAt(view, now)],
       now,
     ),
     blocked: step?.type === "blocked" ? { invariant: step.invariant, message: step.message } : undefined,
-    events: planEvents(observed, status, step?.type === "act" ? step : undefined),
+    events: planEvents(observed, status, step),
     operations: planOperations(observed.operations, tasks, { cluster, chosen: step, obstacle }, now),
   };
 }
@@ -195,7 +202,7 @@ function planActions(
     readonly certificates: readonly Action[];
   },
 ): readonly Action[] {
-  const decisive = step?.type === "act" ? step.action : unwantedObject(view);
+  const decisive = step?.type === "act" ? step.action : (unwantedObject(view) ?? planEarlierBackup(view).action);
   const children = planChildren(view, {
     created: parts.created,
     discarded: parts.discarded,
@@ -204,6 +211,7 @@ function planActions(
   });
   const actions = [
     ...planAdoption(view.observed),
+    ...planCaOwners(view),
     ...parts.certificates,
     ...children,
     ...(decisive === undefined ? [] : [decisive]),

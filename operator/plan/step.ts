@@ -1,7 +1,9 @@
+import type { RecoveryStatus } from "../api/v1alpha1/cluster-status.ts";
 import type { DecisiveAction } from "./actions.ts";
 
 /** The reason why a cluster is changing. It is also the reason of the Progressing condition. */
 export type StepReason =
+  | "Searching"
   | "CreatingMembers"
   | "WaitingForPods"
   | "Founding"
@@ -25,6 +27,12 @@ export type HeldReason = "OnDelete" | "Supervised" | "OutsideMaintenanceWindow" 
 
 /** The next step that one part of the planner proposes. A part returns undefined to defer to the next one. */
 export type Step = ActStep | WaitStep | BlockedStep | HeldStep;
+
+/** A step that must end before the operator creates or changes any of the cluster's objects, and its only action. */
+export interface Preparation {
+  readonly step: Step;
+  readonly action?: DecisiveAction | undefined;
+}
 
 export interface ActStep {
   readonly type: "act";
@@ -50,6 +58,8 @@ export interface WaitStep {
   readonly relocate?: string;
   /** The bootstrap member, which the status records before any grant is sent. */
   readonly found?: { readonly member: string; readonly memberId: string; readonly volumeClaimUid: string };
+  /** The data to start from, which the status records before any member is created. */
+  readonly recovery?: RecoveryStatus;
 }
 
 /** An update is waiting for a user or a maintenance window. The cluster counts as steady. */
@@ -75,6 +85,7 @@ export type InvariantName =
   | "OneClusterId"
   | "OneHistory"
   | "AdoptKnownData"
+  | "RecoverKnownData"
   | "OneSource"
   | "FoundOnce"
   | "KeepQuorum"

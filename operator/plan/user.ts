@@ -1,6 +1,7 @@
 /** Plans the next action for a ConcordUser. This module sees only token IDs, never the tokens. */
 import { DAY_SECONDS } from "../api/v1alpha1/parts.ts";
 import { type ConcordUserSpec, type ConcordUserStatus, ROTATION_SECONDS_DEFAULT } from "../api/v1alpha1/user.ts";
+import { ANNOTATION } from "../resources/labels.ts";
 import {
   clientUserName,
   ISSUER_NAME,
@@ -10,13 +11,16 @@ import {
   userSecretName,
 } from "../resources/names.ts";
 import { compact } from "../resources/object.ts";
-import type { AuthSettings, ObjectIdentity } from "./observed.ts";
+import { choiceCommand } from "./backups/search.ts";
+import type { AuthSettings, ClusterInfo, ObjectIdentity } from "./observed.ts";
 import { authNotOn, type Outcome, outcome, statusAfter } from "./outcome.ts";
 import { formatTime } from "./time.ts";
 
 export interface UserState extends ObjectIdentity {
   readonly spec: ConcordUserSpec;
   readonly status: ConcordUserStatus;
+  /** Whether a hub uses it. */
+  readonly isOfHub?: boolean;
 }
 
 export interface ObservedUser {
@@ -40,6 +44,10 @@ export interface ObservedUser {
   readonly secret: UserSecretInfo | undefined;
   /** Whether the cluster has just adopted earlier data, so that the user's Secret may be restored at any moment. */
   readonly isBeingRestored: boolean;
+  /** Whether tokens were kept when the user was deleted together with an earlier ConcordCluster. */
+  readonly hasInheritedTokens?: boolean;
+  /** The token in `spec.token.secretRef`, or the reason why it cannot be used. */
+  readonly provided?: { readonly id: string } | { readonly fault: string } | undefined;
 }
 
 export interface UserSecretInfo {
@@ -56,7 +64,7 @@ export interface UserSecretInfo {
 }
 
 export type UserAction =
-  | { readonly type: "putRole" | "writeSecretWithoutToken" }
+  | { readonly type: "putRole" | "writeSecretWithoutToken" | "writeInheritedSecret" }
   | { readonly type: "putUser"; readonly subjects: readonly string[] }
   | { readonly type: "restoreToken" | "revokeToken"; readonly id: string }
   /** If `token` is undefined, a new one is created first. */
@@ -76,9 +84,18 @@ export const ISSUER_TAKEN = outcome(
   `The cluster has an issuer ${ISSUER_NAME} that this operator does not manage. The cluster's owner can recreate it under another name, and then run: concord issuer delete ${ISSUER_NAME}`,
 );
 
+/** Withholds a hub's credentials from a cluster that has restored a backup by itself, until a user has confirmed that. */
+export function outdatedForHub(cluster: ClusterInfo, { isOfHub, status }: UserState): Outcome | undefined {
+  const { source, clusterID = "" } = cluster.status.recovery ?? {};
+  const isConfirmed = (cluster.annotations[ANNOTATION.useData] ?? status.tokenID) !== undefined;
+  if (isOfHub !== true || source !== "Backup" || isConfirmed) return undefined;
+  const message = `ConcordCluster ${cluster.name} was restored from a backup, which may be older than the hub's history. Stop the hub, run: ${choiceCommand(cluster, clusterID)}. Then restore the hub's own backup`;
+  return outcome("stalled", "StoreRestored", message);
+}
+
 export interface UserOutcome extends Outcome {
   /** Present if the Secret is up to date. */
-  readonly secret?: { readonly token?: { readonly id: string; readonly rotatesAt: number } };
+  readonly secret?: { readonly token?: { readonly id: string; readonly rotatesAt: number | undefined } };
 }
 
 /**
@@ -142,7 +159,7 @@ function planNoToken(observed: ObservedUser): UserAction | UserOutcome {
  * reconcile revokes. Tokens do not expire, so an operator outage locks nobody out.
  */
 function planTokens(observed: ObservedUser, now: number): UserAction | UserOutcome {
-  const { user, tokens, secret, clusterId } = observed;
+  const { user, tokens, secret, clusterId, provided } = observed;
   const { token, previous, rotatedAt = 0 } = secret ?? {};
   const waitEndsAt = user.createdAt + SECRET_WAIT_MS;
   const lacksSecret = secret === undefined && tokens.length > 0 && user.status.tokenID === undefined;
@@ -150,8 +167,15 @@ function planTokens(observed: ObservedUser, now: number): UserAction | UserOutco
     const message = `The user's token still works. Restore Secret ${userSecretName(user.name)} by ${formatTime(waitEndsAt)} to keep it, or it is replaced then`;
     return { ...outcome("waiting", "WaitingForSecret", message), dueAt: waitEndsAt };
   }
-  const stray = tokens.find((id) => id !== token && id !== previous);
+  if (provided !== undefined && "fault" in provided) return outcome("waiting", "TokenUnavailable", provided.fault);
+  const isNew = secret === undefined && user.status.tokenID === undefined;
+  if (isNew && observed.isBeingRestored && observed.hasInheritedTokens === true)
+    return { type: "writeInheritedSecret" };
+  const stray = tokens.find((id) => id !== token && id !== previous && id !== provided?.id);
   if (stray !== undefined) return { type: "revokeToken", id: stray };
+  if (provided !== undefined && !tokens.includes(provided.id)) return { type: "restoreToken", id: provided.id };
+  if (provided !== undefined && token !== provided.id)
+    return { type: "writeSecret", token: provided.id, previous: token, rotatedAt: now };
   // A token is missing either because the cluster was restored or recreated, or because a user revoked it.
   const isRestore = observed.isBeingRestored || user.isRestored === true;
   const isMoved = secret?.clusterId !== clusterId || (secret.isRestored && isRestore);
@@ -161,8 +185,8 @@ function planTokens(observed: ObservedUser, now: number): UserAction | UserOutco
     return { type: "writeSecret", token: undefined, previous: undefined, rotatedAt: now };
   const { rotationPeriodSeconds: period = ROTATION_SECONDS_DEFAULT, overlapSeconds = DAY_SECONDS } =
     user.spec.token ?? {};
-  const rotatesAt = rotatedAt + 1000 * period;
-  if (now >= rotatesAt || observed.expiring.includes(token))
+  const rotatesAt = provided === undefined ? rotatedAt + 1000 * period : undefined;
+  if (rotatesAt !== undefined && (now >= rotatesAt || observed.expiring.includes(token)))
     return { type: "writeSecret", token: undefined, previous: token, rotatedAt: now };
   const overlapEndsAt = previous === undefined ? Infinity : rotatedAt + 1000 * overlapSeconds;
   if (now >= overlapEndsAt || missing !== undefined)
@@ -171,7 +195,7 @@ function planTokens(observed: ObservedUser, now: number): UserAction | UserOutco
   return {
     ...usability(observed),
     secret: { token: { id: token, rotatesAt } },
-    dueAt: Math.min(rotatesAt, overlapEndsAt),
+    dueAt: Math.min(rotatesAt ?? Infinity, overlapEndsAt),
   };
 }
 
@@ -199,6 +223,6 @@ export function userStatus(user: UserState, result: UserOutcome, now: number): C
     ...status,
     binding: { name: userSecretName(user.name) },
     tokenID: token?.id,
-    nextRotationTime: token && formatTime(token.rotatesAt),
+    nextRotationTime: token?.rotatesAt === undefined ? undefined : formatTime(token.rotatesAt),
   }) as ConcordUserStatus;
 }

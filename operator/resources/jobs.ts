@@ -34,6 +34,8 @@ export interface SnapshotJob extends BackupPodOptions {
   readonly timeoutSeconds?: number | undefined;
   /** Number of retries after a failure. @default 3 */
   readonly backoffLimit?: number | undefined;
+  /** How long the finished Job is kept. @default one day */
+  readonly ttlSeconds?: number | undefined;
 }
 
 export function buildSnapshotJob(job: SnapshotJob): KubernetesObject {
@@ -60,7 +62,7 @@ export function buildSnapshotJob(job: SnapshotJob): KubernetesObject {
       parallelism: 1,
       activeDeadlineSeconds: job.timeoutSeconds ?? TIMEOUT_SECONDS,
       backoffLimit: job.backoffLimit ?? BACKOFF_LIMIT,
-      ttlSecondsAfterFinished: FINISHED_TTL_SECONDS,
+      ttlSecondsAfterFinished: job.ttlSeconds ?? FINISHED_TTL_SECONDS,
       template: { metadata: { labels, annotations: job.pods.annotations }, spec: podSpec(job) },
     },
   });

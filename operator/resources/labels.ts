@@ -63,6 +63,10 @@ export const ANNOTATION = {
   scheduleUid: "concord.io/schedule-uid",
   /** On a ConcordBackup: its own UID, once a schedule's retention has decided to delete it with its file. */
   expired: "concord.io/expired",
+  /** On the ConcordCluster: the data that a user has chosen, as `volumes` or as the cluster ID of a backup. */
+  useData: "concord.io/use-data",
+  /** On a ConcordUser: "true" if a hub uses it. A hub's store must not be restored without the hub's own backup. */
+  hub: "concord.io/hub",
   /** On the ConcordCluster: "true" pauses like `spec.paused`. */
   paused: "concord.io/paused",
   /**

@@ -76,6 +76,9 @@ export const clientSecretName = (cluster: ClusterName): string => `${cluster.nam
 /** The common name of the client certificate, and the user that it authenticates as. */
 export const clientUserName = (cluster: Pick<ClusterName, "name">): string => `${cluster.name}-client`;
 export const memberSecretName = (member: string): string => `${member}-tls`;
+/** Includes part of the cluster's UID, because it lasts as long as that cluster's volumes. */
+export const keptTokensName = ({ name, uid }: ClusterName): string =>
+  `${name}-${uid.slice(0, UID_PREFIX_LENGTH)}-tokens`;
 export const userSecretName = (user: string): string => `${user}-concord`;
 
 /**

@@ -16,3 +16,19 @@ export const ownerReference = (cluster: ClusterName): OwnerReference => ({
   controller: cluster.adoptedBy === undefined,
   blockOwnerDeletion: true,
 });
+
+/** Makes a PVC an owner of an object. Kubernetes deletes an object only when all of its owners are gone. */
+export const volumeOwnerReference = ({
+  name,
+  uid,
+}: {
+  readonly name: string;
+  readonly uid: string;
+}): OwnerReference => ({
+  apiVersion: "v1",
+  kind: "PersistentVolumeClaim",
+  name,
+  uid,
+  controller: false,
+  blockOwnerDeletion: false,
+});

@@ -11,6 +11,9 @@ import { ownerReference } from "./owner.ts";
 /** Two shippers can safely run at once, so the pod is evicted quickly from an unreachable node. */
 const UNREACHABLE_NODE_SECONDS = 30;
 
+/** Members accept writes for five seconds after their pods are deleted. If the namespace goes, those are shipped too. */
+const STOP_DELAY_SECONDS = 8;
+
 export interface ShipperOptions extends BackupPodOptions {
   readonly members: readonly string[];
   /** The Secret with the client certificate. */
@@ -90,6 +93,7 @@ function podSpec(cluster: ClusterName, options: ShipperOptions): Record<string, 
       ports: [{ name: "metrics", containerPort: METRICS_PORT, protocol: "TCP" }],
       livenessProbe: probe("/livez"),
       readinessProbe: probe("/readyz"),
+      lifecycle: { preStop: { sleep: { seconds: STOP_DELAY_SECONDS } } },
       volumeMounts: [...access.volumeMounts, { name: "tls", mountPath: TLS_PATH, readOnly: true }],
     },
     spec: {

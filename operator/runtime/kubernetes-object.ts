@@ -17,7 +17,7 @@ export interface ObjectMeta {
   readonly annotations?: Readonly<Record<string, string>> | undefined;
   readonly ownerReferences?: readonly OwnerReference[] | undefined;
   readonly finalizers?: readonly string[] | undefined;
-  /** Caches omit this field, because it makes up most of an object's size. */
+  /** Caches keep only the managers' names, because the rest makes up most of an object's size. */
   readonly managedFields?: readonly ManagedFields[] | undefined;
 }
 
@@ -126,7 +126,8 @@ export function splitKey(key: string): { readonly namespace: string; readonly na
   return { namespace: key.slice(0, slash), name: key.slice(slash + 1) };
 }
 
-/** The owner that manages the object, or undefined. */
+export const isVolumeOwner = ({ kind }: OwnerReference): boolean => kind === RESOURCES.persistentVolumeClaims.kind;
+
 /** Returns an object's controller. A ConcordCluster that has adopted the object counts as one (`ownerReference`). */
 export function controllerOf({ metadata: { ownerReferences = [] } }: KubernetesObject): OwnerReference | undefined {
   return (

@@ -58,8 +58,14 @@ describe("Store", () => {
 
   test("drops unused metadata", () => {
     const annotations = { "kubectl.kubernetes.io/last-applied-configuration": "{}", kept: "1" };
-    const heavy = { metadata: { ...object("a", "1").metadata, annotations, managedFields: [{}] } };
+    const heavy = {
+      metadata: { ...object("a", "1").metadata, annotations, managedFields: [{ manager: "m", time: "t" }] },
+    };
     store.upsert(heavy);
-    expect(store.get("ns/a")?.metadata).toEqual({ ...object("a", "1").metadata, annotations: { kept: "1" } });
+    expect(store.get("ns/a")?.metadata).toEqual({
+      ...object("a", "1").metadata,
+      annotations: { kept: "1" },
+      managedFields: [{ manager: "m" }],
+    });
   });
 });

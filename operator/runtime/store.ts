@@ -155,7 +155,8 @@ export class Store<T extends KubernetesObject> {
 /** Drops metadata that the operator never reads and that makes up half of an object's size. */
 function strip<T extends KubernetesObject>(object: T): T {
   const metadata = { ...object.metadata } as Record<string, unknown>;
-  delete metadata["managedFields"];
+  const { managedFields } = object.metadata;
+  if (managedFields !== undefined) metadata["managedFields"] = managedFields.map(({ manager }) => ({ manager }));
   const annotations = object.metadata.annotations;
   if (annotations?.[LAST_APPLIED] !== undefined) {
     metadata["annotations"] = Object.fromEntries(Object.entries(annotations).filter(([name]) => name !== LAST_APPLIED));

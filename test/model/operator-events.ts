@@ -10,11 +10,17 @@ interface Event {
   readonly run: (user: User, world: World) => void;
   /** Whether it needs a running cluster. The others may interrupt whatever the operator is doing. */
   readonly needsReady?: true;
+  /** Whether the event makes sense for the cluster's manifests. */
+  readonly applies?: (world: World) => boolean;
   /** Whether a running cluster continues as the same cluster, without the user's help. */
   readonly keepsCluster?: (world: World) => boolean;
 }
 
-const adopts = ({ spec }: World) => spec.storage?.retentionPolicy?.whenRecreated === "Adopt";
+const recovers = ({ spec }: World) => spec.bootstrap?.recover !== undefined;
+const adopts = (world: World) => world.spec.storage?.retentionPolicy?.whenRecreated === "Adopt" || recovers(world);
+/** With `bootstrap.recover`, a user may have to confirm that the backup of a cluster that they gave up is unwanted. */
+const adoptsAlone = (world: World) => adopts(world) && (!recovers(world) || world.groups.size === 1);
+const clientCa = (world: World) => world.certificates.get("demo-client-ca")?.["tls.crt"]?.publicKeyFingerprint;
 
 /** Objects of another cluster, other than its volumes, can take names that this one needs. Only the user can decide then. */
 const hasLeftovers = (world: World): boolean =>
@@ -27,7 +33,7 @@ const hasLeftovers = (world: World): boolean =>
 function changeSpec(world: World): void {
   const { random } = world;
   const retentionPolicy = {
-    whenRecreated: random.pick(["Adopt", "StartEmpty"] as const),
+    whenRecreated: recovers(world) ? ("Adopt" as const) : random.pick(["Adopt", "StartEmpty"] as const),
     whenScaled: random.pick(["Retain", "Delete"] as const),
   };
   const storageClassName = random.pick([undefined, undefined, "standard", "fast"]);
@@ -38,8 +44,8 @@ function changeSpec(world: World): void {
 }
 
 const EVENTS: Readonly<Record<string, Event>> = {
-  applyAgain: { run: (user) => user.applyAgain(), keepsCluster: adopts },
-  prune: { run: (user) => user.prune(), keepsCluster: adopts },
+  applyAgain: { run: (user) => user.applyAgain(), keepsCluster: adoptsAlone },
+  prune: { run: (user) => user.prune(), keepsCluster: adoptsAlone },
   restoreNamespace: { run: (user) => user.restoreNamespace("velero"), keepsCluster: () => true },
   restoreObjectsInAnyOrder: { run: (user) => user.restoreNamespace("any") },
   restoreOldBackup: { run: (user) => user.restoreOldBackup(), needsReady: true, keepsCluster: () => true },
@@ -47,13 +53,22 @@ const EVENTS: Readonly<Record<string, Event>> = {
   restoreInPlace: { run: (user) => user.restoreInPlace(), needsReady: true },
   restoreVolumes: { run: (user) => user.restoreVolumes() },
   restoreBackup: { run: (user) => user.restoreBackup() },
+  syncAfterLoss: { run: (user) => user.syncAfterLoss() },
+  syncOnOldVolumes: { run: (user) => user.syncOnOldVolumes(), needsReady: true, applies: recovers },
+  syncElsewhere: {
+    run: (user) => user.syncElsewhere(),
+    needsReady: true,
+    applies: (world) => recovers(world) && world.spec.continuousBackup !== undefined,
+  },
   changeSpec: { run: (_, world) => changeSpec(world), keepsCluster: () => true },
   compact: { run: (_, world) => requestOperation(world, { compact: {} }), keepsCluster: () => true },
 };
 
 function play(world: World, user: User): void {
   const { random } = world;
-  edit(world, { continuousBackup: { destination: BUCKET } });
+  if (random.chance(0.5)) edit(world, { bootstrap: { recover: { destinations: [BUCKET] } } });
+  if (random.chance(0.8)) edit(world, { continuousBackup: { destination: BUCKET } });
+  else world.backups.schedules = [BUCKET];
   changeSpec(world);
   let isSettled = false;
   for (let events = 0; events < EVENTS_PER_RUN; events++) {
@@ -62,8 +77,12 @@ function play(world: World, user: User): void {
       settle(world, user);
       isSettled = true;
     }
+    if (event.applies?.(world) === false) continue;
+    const ca = clientCa(world);
     const kept = isSettled && !hasLeftovers(world) && event.keepsCluster?.(world) ? world.status.clusterID : undefined;
-    user.trace.push(`${isSettled ? "" : "meanwhile "}${name}${adopts(world) ? " with Adopt" : ""}`);
+    user.trace.push(
+      `${isSettled ? "" : "meanwhile "}${name}${recovers(world) ? " with recover" : adopts(world) ? " with Adopt" : ""}`,
+    );
     event.run(user, world);
     user.pause();
     isSettled = events === EVENTS_PER_RUN - 1 || random.chance(0.75);
@@ -71,6 +90,7 @@ function play(world: World, user: User): void {
     const helped = settle(world, user);
     if (kept !== undefined && (helped || world.status.clusterID !== kept))
       throw new Error("The cluster did not continue");
+    if (kept !== undefined && clientCa(world) !== ca) throw new Error("The cluster continued with another client CA");
   }
 }
 

@@ -1,4 +1,5 @@
 import type { ConcordClusterStatus } from "../../operator/api/v1alpha1/cluster-status.ts";
+import { ANNOTATION } from "../../operator/resources/labels.ts";
 import { podName } from "../../operator/resources/names.ts";
 import type { Disk, RaftGroup, World } from "./operator-world.ts";
 
@@ -40,8 +41,11 @@ export class Ledger {
     return group === undefined ? new Map() : dataOf(group, disk?.applied);
   }
 
-  /** Checks that Ready does not mean less data than the user could have had, unless a condition says so. */
-  check({ conditions = [], leader = "" }: ConcordClusterStatus): void {
+  /**
+   * Checks that Ready does not mean less data than the user could have had, unless a condition says so. Healthy never
+   * does, and neither does Ready with `bootstrap.recover`.
+   */
+  check({ conditions = [], leader = "", recovery }: ConcordClusterStatus): void {
     const world = this.#world;
     const holds = (type: string) => conditions.some((each) => each.type === type && each.status === "True");
     const pod = world.pods.get(podName(leader));
@@ -52,10 +56,18 @@ export class Ledger {
       ? []
       : claims.map(({ name, uid }) => [`PVC ${name}`, this.dataOn(world.disks.get(uid))] as const);
     const present = dataOf(group);
-    for (const [source, data] of [["the backup", this.offered] as const, ...volumes]) {
+    const reasons = conditions
+      .flatMap(({ type, reason }) => (["Healthy", "EarlierBackup"].includes(type) ? reason : []))
+      .join();
+    // With an explicit restore, the user has chosen among the backups.
+    const isSearched =
+      group.base.size === 0 && world.backups.isKnown && world.annotations[ANNOTATION.useData] === undefined;
+    const isPromised = recovery?.source === "Empty" || (isSearched && holds("Healthy") && !world.backups.wasDenied);
+    const backups = isPromised ? [["a backup", world.backups.data] as const] : [];
+    for (const [source, data] of [["the backup", this.offered] as const, ...backups, ...volumes]) {
       for (const [id, writes] of data) {
         const missing = Math.min(writes, this.#owed.get(id) ?? 0) - (present.get(id) ?? 0);
-        if (missing > 0) throw new Error(`Ready without ${missing} writes that ${source} has`);
+        if (missing > 0) throw new Error(`Ready without ${missing} writes that ${source} has (${reasons})`);
       }
     }
   }

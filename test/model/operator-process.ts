@@ -10,12 +10,14 @@ import type {
   PodInfo,
   Rejection,
 } from "../../operator/plan/observed.ts";
-import { restoreSource } from "../../operator/observe/restore-source.ts";
+import { earlierBackupJobs } from "../../operator/plan/backups/earlier-backup.ts";
+import { recoveryJobs } from "../../operator/plan/backups/recovery.ts";
+import { initialSource, restoreSource } from "../../operator/observe/restore-source.ts";
 import { identify, withIdentity } from "../../operator/plan/identity/identify.ts";
 import { isOwn } from "../../operator/plan/identity/memory.ts";
 import { currentOperation } from "../../operator/plan/operation.ts";
 import { objectUid, restoreJobName, verifyJobName, volumeJobName } from "../../operator/resources/names.ts";
-import { ownerReference } from "../../operator/resources/owner.ts";
+import { ownerReference, volumeOwnerReference } from "../../operator/resources/owner.ts";
 import { plan, type Plan } from "../../operator/plan/plan.ts";
 import { checkTrust, issue } from "./operator-certificates.ts";
 import {
@@ -23,6 +25,7 @@ import {
   CLUSTER,
   ownerOf,
   requestedClass,
+  volumeOwnersOf,
   WorldError,
   type World,
   type Pod,
@@ -136,7 +139,7 @@ export class OperatorProcess {
         createdAt: world.object?.createdAt ?? 0,
         isRestored: world.object?.isRestored ?? false,
         deleting: false,
-        annotations: {},
+        annotations: world.annotations,
         spec: world.spec,
         status: world.status,
       },
@@ -156,9 +159,13 @@ export class OperatorProcess {
     ];
     const secrets = ofKinds("Secret").filter((secret) => [undefined, ...members].includes(memberLabel(secret)));
     const operation = currentOperation(operations);
+    const settings = { defaultImage: "concord:1", clusterDomain: "cluster.local", assignsUserIds: false };
+    const search = { cluster, settings, leftovers, scheduledDestinations: this.#world.backups.schedules };
     return {
-      cluster,
-      settings: { defaultImage: "concord:1", clusterDomain: "cluster.local", assignsUserIds: false },
+      ...search,
+      searchJobs: [...recoveryJobs(search), ...earlierBackupJobs(search)].flatMap(
+        ({ metadata }) => this.#world.backups.jobInfo(metadata.name) ?? [],
+      ),
       objects: ofKinds("ConfigMap", "Service", "ServiceAccount", "PodDisruptionBudget").map((object) =>
         this.#info(object),
       ),
@@ -202,7 +209,6 @@ export class OperatorProcess {
       hashes: undefined,
       verification: operation && this.#world.backups.jobInfo(verifyJobName(cluster, operation.uid)),
       restoration: this.#restoration(cluster),
-      leftovers,
       shipper: undefined,
       restoreSource: operation?.spec.restore && restoreSource(NO_BACKUPS, cluster, operation.spec.restore),
       proposedClusterId: this.#world.hexId(),
@@ -220,7 +226,7 @@ export class OperatorProcess {
 
   #restoration(cluster: ClusterInfo): Observed["restoration"] {
     const { renewal, founding, bootstrapTime } = cluster.status;
-    const desired = renewal === undefined ? cluster.spec.bootstrap?.restore : undefined;
+    const desired = renewal === undefined ? initialSource(cluster) : undefined;
     if (bootstrapTime !== undefined || (renewal ?? desired) === undefined) return undefined;
     const { backups } = this.#world;
     const names = desired?.volumeClaimNames;
@@ -271,6 +277,7 @@ export class OperatorProcess {
       labels: metadata.labels ?? {},
       annotations: metadata.annotations ?? {},
       controllerUid: ownerOf(object),
+      volumeOwnerUids: volumeOwnersOf(object),
       lastApplied: this.#lastApplied.get(`${object.kind}/${object.name}`),
     };
   }
@@ -347,11 +354,20 @@ export class OperatorProcess {
       case "adopt": {
         const live = world.find(action.kind, action.name);
         if (live?.uid !== action.uid || ownerOf(live) !== undefined) throw new WorldError("another object");
-        const metadata = { ...live.manifest.metadata, ownerReferences: [ownerReference(cluster)] };
+        const ownerReferences = [...(live.manifest.metadata.ownerReferences ?? []), ownerReference(cluster)];
+        const metadata = { ...live.manifest.metadata, ownerReferences };
         this.#expected.set(
           `${action.kind}/${action.name}`,
           world.apply({ ...live.manifest, metadata }).resourceVersion,
         );
+        return;
+      }
+      case "setVolumeOwners": {
+        const live = world.find("Secret", action.name);
+        if (live?.uid !== action.uid) throw new WorldError("another object");
+        const others = (live.manifest.metadata.ownerReferences ?? []).filter(({ kind }) => kind === "ConcordCluster");
+        const ownerReferences = [...others, ...action.owners.map(volumeOwnerReference)];
+        world.apply({ ...live.manifest, metadata: { ...live.manifest.metadata, ownerReferences } });
         return;
       }
       case "copyClientSecret":

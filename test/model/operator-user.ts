@@ -1,8 +1,9 @@
 import type { ConcordClusterSpec } from "../../operator/api/v1alpha1/cluster.ts";
 import type { ConcordOperationSpec } from "../../operator/api/v1alpha1/operation.ts";
-import { LABEL } from "../../operator/resources/labels.ts";
+import { ANNOTATION, LABEL } from "../../operator/resources/labels.ts";
 import { BUCKET, CONTINUOUS_PATH } from "./operator-backups.ts";
-import { dataOf } from "./operator-ledger.ts";
+import { union } from "./operator-ledger.ts";
+import { checkHealth } from "./operator-health.ts";
 import { FAIR, FAULTY, OperatorProcess } from "./operator-process.ts";
 import { CLUSTER, ownerOf, type World } from "./operator-world.ts";
 
@@ -103,6 +104,7 @@ export class User {
     const world = this.#world;
     const result = world.object && this.#operator.pass(faults);
     if (result !== undefined && faults === FAIR) world.ledger.check(result.plan.status);
+    if (result !== undefined) checkHealth(result.plan.status);
     for (const { name, status } of world.operations) {
       const { reason, status: succeeded = "Unknown" } =
         status.conditions?.find(({ type }) => type === "Succeeded") ?? {};
@@ -123,7 +125,11 @@ export class User {
     const oneCluster = names(/from different clusters: .*? on \[(.*?)\]/);
     const path = /path to "(.*?)"/.exec(message)?.[1];
     const leftovers = /concord.io\/cluster-uid=(\S+)/.exec(message)?.[1];
+    const choices = [...message.matchAll(/(\S+) for the (?:retained PVCs|backup of)/g)].map(([, choice]) => choice!);
+    // A user waits for a bucket to come back, and for the other cluster to be stopped.
+    const isAsked = !/Cannot tell|run elsewhere/.test(message);
     const steps: readonly [applies: unknown, step: () => void][] = [
+      [choices.length > 0 && isAsked, () => this.#useData(world.random.pick(choices))],
       [volumeClaimNames, () => this.#recreate({ volumeClaimNames: volumeClaimNames ?? [] })],
       [leftovers !== undefined && world.random.chance(0.5), () => this.#deleteLeftovers(leftovers ?? "")],
       [oneCluster, () => this.#choose({ volumeClaimNames: oneCluster ?? [] })],
@@ -139,6 +145,15 @@ export class User {
     if (step !== undefined) this.trace.push(`follows "${message}"`);
     step?.();
     return step !== undefined;
+  }
+
+  #useData(choice: string): void {
+    const world = this.#world;
+    world.annotations = { [ANNOTATION.useData]: choice };
+    world.clusterResourceVersion = world.next();
+    const claims = world.ofKind("PersistentVolumeClaim");
+    if (choice === "volumes")
+      world.ledger.giveUp(union(claims.map(({ uid }) => world.ledger.dataOn(world.disks.get(uid)))));
   }
 
   #deleteLeftovers(clusterUid: string): void {
@@ -168,6 +183,8 @@ export class User {
     const world = this.#world;
     for (const { kind, name, uid } of world.ofKind("PersistentVolumeClaim"))
       if (world.disks.get(uid)?.clusterId === "") world.delete(kind, name);
+    const { bootstrap: _, ...spec } = world.spec;
+    world.spec = spec;
     this.#recreate(undefined);
   }
 
@@ -176,16 +193,18 @@ export class User {
     world.now += 1000;
     world.object = { uid: world.uid(), createdAt: world.now, isRestored };
     world.status = { observedGeneration: -1 };
+    world.annotations = {};
     world.ledger.offered = new Map();
     edit(world, {});
   }
 
-  #recreate(restore: Restore | undefined): void {
+  #recreate(restore: Restore | undefined, recover = this.#world.spec.bootstrap?.recover): void {
     const world = this.#world;
     world.object = undefined;
     this.pause(world.random.pick([0, 1, 10]));
     const { bootstrap: _, ...spec } = world.spec;
-    world.spec = { ...spec, ...(restore && { bootstrap: { restore } }) };
+    const bootstrap = restore === undefined ? recover && { recover } : { restore };
+    world.spec = { ...spec, ...(bootstrap && { bootstrap }) };
     this.#create();
   }
 
@@ -333,6 +352,49 @@ export class User {
 
   saveBackup(): void {
     const { backups, group } = this.#world;
-    if (group !== undefined) backups.files.set(`file-${backups.files.size}`, dataOf(group));
+    if (group !== undefined) backups.save(group);
+  }
+
+  /** Loses the namespace or the whole Kubernetes cluster, and syncs the manifests from Git. */
+  syncAfterLoss(): void {
+    const { random, backups } = this.#world;
+    this.#loseNamespace();
+    if (random.chance(0.3)) backups.deniedUntil = this.#world.now + random.between(1, 100_000);
+    this.applyAgain();
+  }
+
+  /** Loses the namespace, restores its volumes from older snapshots, and syncs the manifests from Git. */
+  syncOnOldVolumes(): void {
+    const world = this.#world;
+    const group = world.group!;
+    const { committed } = group;
+    const claims = this.#saveObjects().filter(({ kind }) => kind === "PersistentVolumeClaim");
+    this.pause(3);
+    this.saveBackup();
+    this.#loseNamespace();
+    // The group can only continue from those volumes, and its later writes then have other contents.
+    group.committed = committed;
+    this.#restore(claims, "velero");
+    this.applyAgain();
+    this.#expectStall(/may be older than the backup/);
+    this.#useData(group.clusterId);
+  }
+
+  /** Syncs the manifests to a second Kubernetes cluster while the first still runs, and then stops the first. */
+  syncElsewhere(): void {
+    const world = this.#world;
+    world.backups.elsewhere = world.group;
+    this.#loseNamespace();
+    this.applyAgain();
+    this.#expectStall(/seems to run elsewhere/);
+    world.backups.elsewhere = undefined;
+  }
+
+  #expectStall(cause: RegExp): void {
+    for (let passes = 0; !cause.test(this.#condition("Stalled")?.message ?? ""); passes++) {
+      this.#pass(FAULTY);
+      if (this.#world.ofKind("StatefulSet").length > 0 || passes > PASSES_MAX)
+        throw new Error(`The cluster did not wait with ${cause}: ${JSON.stringify(this.#condition("Healthy"))}`);
+    }
   }
 }

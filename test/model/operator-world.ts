@@ -104,6 +104,7 @@ export class World {
     createdAt: this.now,
   };
   spec: ConcordClusterSpec = { replicas: 3 };
+  annotations: Readonly<Record<string, string>> = {};
   status: ConcordClusterStatus = { observedGeneration: -1 };
   generation = 1;
   clusterResourceVersion = 1;
@@ -229,7 +230,10 @@ export class World {
   replaceSecret(manifest: KubernetesObject, resourceVersion: string | undefined): void {
     const live = this.find("Secret", manifest.metadata.name);
     if (live?.resourceVersion.toString() !== resourceVersion) throw new WorldError("conflict");
-    this.apply(manifest).resourceVersion = this.next();
+    // Server-side apply keeps the owners that a patch has added.
+    const volumes = (live?.manifest.metadata.ownerReferences ?? []).filter(({ kind }) => kind !== "ConcordCluster");
+    const ownerReferences = [...(manifest.metadata.ownerReferences ?? []), ...volumes];
+    this.apply({ ...manifest, metadata: { ...manifest.metadata, ownerReferences } }).resourceVersion = this.next();
   }
 
   emptyDisk(): Disk {
@@ -270,9 +274,13 @@ export class World {
 
   #collectGarbage(): void {
     for (const object of [...this.objects.values()]) {
-      const owner = ownerOf(object);
-      if (owner !== undefined && owner !== this.object?.uid && this.random.chance(0.5))
-        this.delete(object.kind, object.name);
+      const { ownerReferences: owners = [] } = object.manifest.metadata;
+      const left = owners.filter(
+        ({ kind, name, uid }) => uid === this.object?.uid || this.find(kind, name)?.uid === uid,
+      );
+      if (left.length === owners.length || !this.random.chance(0.5)) continue;
+      if (left.length === 0) this.delete(object.kind, object.name);
+      else this.apply({ ...object.manifest, metadata: { ...object.manifest.metadata, ownerReferences: left } });
     }
   }
 
@@ -592,7 +600,11 @@ export class World {
 /** A group that was restored beside its original has a suffix in the model, but reports the same cluster ID. */
 export const reportedId = ({ clusterId }: Disk): string => clusterId.replace(/#.*/, "");
 
-export const ownerOf = ({ manifest }: StoredObject): string | undefined => manifest.metadata.ownerReferences?.[0]?.uid;
+export const ownerOf = ({ manifest }: StoredObject): string | undefined =>
+  manifest.metadata.ownerReferences?.find(({ kind }) => kind === "ConcordCluster")?.uid;
+
+export const volumeOwnersOf = ({ manifest }: StoredObject): string[] =>
+  (manifest.metadata.ownerReferences ?? []).flatMap(({ kind, uid }) => (kind === "PersistentVolumeClaim" ? uid : []));
 
 export const requestedClass = (manifest: KubernetesObject): string | undefined =>
   (manifest["spec"] as { storageClassName?: string } | undefined)?.storageClassName;

@@ -129,7 +129,7 @@ test("the limits follow the spec, and the status shows the usage", async () => {
   await expect(store.put("shop/2", "v")).rejects.toMatchObject({ code: "CONCORD_TENANT_FULL" });
   await soon(() => status(tenant("shop"))).toMatchObject({
     usage: { keys: 1 },
-    conditions: [{}, {}, { reason: "KeyLimit" }],
+    conditions: [{}, {}, { reason: "KeyLimit" }, { type: "Healthy", status: "False" }],
   });
   change(tenant("shop"), { limits: { keys: null } });
   await reaches(tenant("shop"), "AsSpecified");

@@ -161,7 +161,11 @@ describe.skipIf(helm === undefined)("the chart", () => {
     expect(crds.map(({ metadata }) => metadata.name)).toEqual(
       buildCrds().map(({ metadata }) => (metadata as { name: string }).name),
     );
-    for (const { metadata } of crds) expect(metadata.annotations).toEqual({ "helm.sh/resource-policy": "keep" });
+    for (const { metadata } of crds)
+      expect(metadata.annotations).toEqual({
+        "helm.sh/resource-policy": "keep",
+        "argocd.argoproj.io/sync-options": "Delete=false,Prune=false",
+      });
     for (const { metadata } of render("--set=crds.keep=false").filter(isCrd))
       expect(metadata.annotations).toBeUndefined();
   });

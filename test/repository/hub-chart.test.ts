@@ -437,13 +437,18 @@ describe.skipIf(helm === undefined)("the chart", () => {
       "argocd.argoproj.io/sync-options": "Delete=false,Prune=false",
       "kustomize.toolkit.fluxcd.io/prune": "disabled",
     };
-    const kept = render(`--set=${BACKUP}`).filter(({ metadata }) => metadata.annotations !== undefined);
+    const kept = render(`--set=${BACKUP}`).filter(({ metadata }) => metadata.annotations?.["helm.sh/resource-policy"]);
     expect(kept.at(-1)?.metadata.annotations).toMatchObject({ "concord.io/auto-compaction-when-full": "true" });
     expect(kept).toMatchObject(
       ["concord-hub-history", "concord-hub-backups", "concord-hub-store"].map((name) => ({
         metadata: { name, annotations },
       })),
     );
+  });
+
+  it("marks the hub's user, so that its store is not restored without the hub", () => {
+    const marked = render().filter(({ metadata }) => metadata.annotations?.["concord.io/hub"] === "true");
+    expect(marked).toMatchObject([{ kind: "ConcordUser", metadata: { name: "concord-hub" } }]);
   });
 
   it("can do without the user admin, and without fsGroup on OpenShift", () => {

@@ -52,11 +52,21 @@ export const NAMESPACE_RULES: readonly PolicyRule[] = [
   rule("", ["events"], ["create", "patch", "list"]),
 ];
 
+/** Allows something on the policy for `spec.deletionProtection`, and on no other policy. */
+const policyRule = (verbs: readonly string[]): PolicyRule => ({
+  ...rule("admissionregistration.k8s.io", ["validatingadmissionpolicies", "validatingadmissionpolicybindings"], verbs),
+  resourceNames: [DELETION_PROTECTION],
+});
+
 /**
- * A cluster-wide operator also reads nodes, to see which members fail together. A Role must not include nodes: that
- * grants nothing, and prevents a namespace administrator from creating the Role.
+ * A cluster-wide operator also reads nodes, to see which members fail together, and checks that deletion protection is
+ * enforced. A Role must not include these: that grants nothing, and prevents a namespace administrator from creating it.
  */
-export const CLUSTER_RULES: readonly PolicyRule[] = [...NAMESPACE_RULES, rule("", ["nodes"], ["get", "list"])];
+export const CLUSTER_RULES: readonly PolicyRule[] = [
+  ...NAMESPACE_RULES,
+  rule("", ["nodes"], ["get", "list"]),
+  policyRule(["get"]),
+];
 
 const plurals = buildCrds().map((crd) => (crd["spec"] as { readonly names: { readonly plural: string } }).names.plural);
 const KINDS = [...plurals, `${PLURAL}/scale`];
@@ -79,14 +89,5 @@ export const LEASE_RULES: readonly PolicyRule[] = [
 /** The operator reads its own pod to determine its image. */
 export const OWN_POD_RULES: readonly PolicyRule[] = [rule("", ["pods"], ["get"])];
 
-/** Allows the operator to apply the policy for `spec.deletionProtection`, and no other policy. */
-export const POLICY_RULES: readonly PolicyRule[] = [
-  {
-    ...rule(
-      "admissionregistration.k8s.io",
-      ["validatingadmissionpolicies", "validatingadmissionpolicybindings"],
-      ["create", "patch"],
-    ),
-    resourceNames: [DELETION_PROTECTION],
-  },
-];
+/** With OLM, the operator applies that policy itself. */
+export const POLICY_RULES: readonly PolicyRule[] = [policyRule(["create", "patch"])];

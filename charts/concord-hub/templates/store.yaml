@@ -29,6 +29,10 @@ apiVersion: concord.io/v1alpha1
 kind: ConcordUser
 metadata:
   {{- include "concord-hub.metadata" (dict "root" $ "name" $user) | nindent 2 }}
+  {{- if eq $user $name }}
+  annotations:
+    concord.io/hub: "true"
+  {{- end }}
 spec:
   clusterRef:
     name: {{ include "concord-hub.cluster" $ | quote }}

@@ -167,7 +167,7 @@
     - patch
     - list
 {{- end }}
-{{- define "concord-operator.nodeRules" -}}
+{{- define "concord-operator.clusterRules" -}}
 - apiGroups:
     - ''
   resources:
@@ -175,6 +175,15 @@
   verbs:
     - get
     - list
+- apiGroups:
+    - admissionregistration.k8s.io
+  resources:
+    - validatingadmissionpolicies
+    - validatingadmissionpolicybindings
+  verbs:
+    - get
+  resourceNames:
+    - deletion-protection.concord.io
 {{- end }}
 {{- define "concord-operator.ownRules" -}}
 - apiGroups:

@@ -6,6 +6,7 @@ metadata:
   {{- if .Values.crds.keep }}
   annotations:
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Delete=false,Prune=false
   {{- end }}
   name: concordclusters.concord.io
 spec:
@@ -133,8 +134,8 @@ spec:
                             - StartEmpty
                           description: >-
                             What a new ConcordCluster does with the PVCs that a deleted one of the same name left
-                            behind. Adopt: it continues with their data. StartEmpty (default): it gets new PVCs, and the
-                            RetainedData condition reports the old ones.
+                            behind. Adopt: it continues with their data, client CA and tokens. StartEmpty (default): it
+                            gets new PVCs, and the RetainedData condition reports the old ones.
                         whenScaled:
                           type: string
                           enum:
@@ -1036,9 +1037,130 @@ spec:
                           message: >-
                             set only one of toRevision and toTime, and only for a continuous backup (a path that ends
                             with a slash)
+                    recover:
+                      type: object
+                      required:
+                        - destinations
+                      properties:
+                        destinations:
+                          type: array
+                          items:
+                            type: object
+                            properties:
+                              s3:
+                                type: object
+                                required:
+                                  - bucket
+                                properties:
+                                  bucket:
+                                    type: string
+                                    maxLength: 255
+                                    x-kubernetes-validations:
+                                      - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
+                                        message: expected a bucket name, such as my-backups, without s3:// or a path
+                                  prefix:
+                                    type: string
+                                    maxLength: 256
+                                    description: Folder in the bucket.
+                                    x-kubernetes-validations:
+                                      - rule: >-
+                                          self.matches(r"^(([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                          -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                          -][A-Za-z0-9!_.*'()=@:+, -]*)*/?)?$")
+                                        message: expected a folder in the bucket, such as prod/backups
+                                  endpoint:
+                                    type: string
+                                    maxLength: 256
+                                    description: 'URL of an S3-compatible service. Default: the Amazon S3 endpoint of the region.'
+                                    x-kubernetes-validations:
+                                      - rule: self.matches(r"^https?://[^/\s?#@]+(/[^\s?#]*)?$")
+                                        message: expected an http or https URL, such as https://s3.example.com:9000
+                                  region:
+                                    type: string
+                                    maxLength: 64
+                                    description: Region of the bucket. Default us-east-1.
+                                  credentialsSecretRef:
+                                    type: object
+                                    required:
+                                      - name
+                                    properties:
+                                      name:
+                                        type: string
+                                        minLength: 1
+                                        maxLength: 253
+                                        pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                        description: >-
+                                          Secret in the same namespace with the keys AWS_ACCESS_KEY_ID and
+                                          AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary credentials.
+                                          Default: the pod's AWS identity, which is refreshed automatically: the IAM
+                                          role of its ServiceAccount (IRSA, EKS Pod Identity) or of the instance.
+                                  serviceAccountName:
+                                    type: string
+                                    minLength: 1
+                                    maxLength: 253
+                                    pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                    description: >-
+                                      ServiceAccount in the same namespace whose IAM role can access the bucket. Used if
+                                      credentialsSecretRef is not set. Default: `default`.
+                                  caSecretRef:
+                                    type: object
+                                    required:
+                                      - name
+                                    properties:
+                                      name:
+                                        type: string
+                                        minLength: 1
+                                        maxLength: 253
+                                        pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                        description: >-
+                                          Secret in the same namespace with the endpoint's CA bundle in `ca.crt`.
+                                          Default: the public CAs.
+                              volume:
+                                type: object
+                                required:
+                                  - claimName
+                                properties:
+                                  claimName:
+                                    type: string
+                                    minLength: 1
+                                    maxLength: 253
+                                    pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                    description: PersistentVolumeClaim in the same namespace that pods can write to.
+                              sealKeySecretRef:
+                                type: object
+                                required:
+                                  - name
+                                properties:
+                                  name:
+                                    type: string
+                                    minLength: 1
+                                    maxLength: 253
+                                    pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                    description: >-
+                                      Secret in the same namespace with the backup encryption keys in `seal.key`, one
+                                      per line. The first key encrypts, and any of them can decrypt. Default: backups
+                                      are not encrypted.
+                            description: The location where backups are stored. Set exactly one of `s3` and `volume`.
+                            x-kubernetes-validations:
+                              - rule: has(self.s3) != has(self.volume)
+                                message: destination must have exactly one of s3 and volume
+                          minItems: 1
+                          maxItems: 4
+                          x-kubernetes-list-type: atomic
+                          description: >-
+                            The destinations of the cluster's continuous backup and of its schedules. All must be
+                            readable.
+                      description: >-
+                        Makes a new ConcordCluster continue an earlier one with the same name and namespace. It takes
+                        back that cluster's volumes if they exist, otherwise restores its newest backup, and starts
+                        empty only if there is neither. If that is uncertain, it waits, and the Stalled condition says
+                        why.
                   description: >-
-                    The initial data of the cluster. It is used only once, so you can remove it when the cluster is
-                    Ready.
+                    The initial data of the cluster. You can remove `restore` when the cluster is Ready. `recover` is
+                    meant to stay.
+                  x-kubernetes-validations:
+                    - rule: '!has(self.restore) || !has(self.recover)'
+                      message: set only one of restore and recover
                 fencedMembers:
                   type: array
                   items:
@@ -1065,6 +1187,14 @@ spec:
                   maximum: 86400
                   description: Time without progress after which the `Stalled` condition becomes True. Default 600.
               description: Desired state of the cluster. An empty spec creates three members with TLS and a 1 GiB volume each.
+              x-kubernetes-validations:
+                - rule: >-
+                    !has(self.bootstrap) || !has(self.bootstrap.recover) || !has(self.storage) ||
+                    !has(self.storage.retentionPolicy) || !has(self.storage.retentionPolicy.whenRecreated) ||
+                    self.storage.retentionPolicy.whenRecreated == 'Adopt'
+                  message: >-
+                    bootstrap.recover takes back the cluster's volumes: remove storage.retentionPolicy.whenRecreated, or
+                    set it to Adopt
               default: {}
             status:
               type: object
@@ -1146,6 +1276,129 @@ spec:
                   description: >-
                     The only data directory that is allowed to bootstrap the cluster, and the number of voters required
                     before the first write.
+                recovery:
+                  type: object
+                  required:
+                    - source
+                    - requestHash
+                  properties:
+                    source:
+                      type: string
+                      enum:
+                        - Volumes
+                        - Backup
+                        - Empty
+                      description: The data that the cluster started from.
+                    clusterID:
+                      type: string
+                      description: ID of the cluster whose backup was chosen.
+                    destination:
+                      type: object
+                      properties:
+                        s3:
+                          type: object
+                          required:
+                            - bucket
+                          properties:
+                            bucket:
+                              type: string
+                              maxLength: 255
+                              x-kubernetes-validations:
+                                - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
+                                  message: expected a bucket name, such as my-backups, without s3:// or a path
+                            prefix:
+                              type: string
+                              maxLength: 256
+                              description: Folder in the bucket.
+                              x-kubernetes-validations:
+                                - rule: >-
+                                    self.matches(r"^(([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                    -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
+                                    -][A-Za-z0-9!_.*'()=@:+, -]*)*/?)?$")
+                                  message: expected a folder in the bucket, such as prod/backups
+                            endpoint:
+                              type: string
+                              maxLength: 256
+                              description: 'URL of an S3-compatible service. Default: the Amazon S3 endpoint of the region.'
+                              x-kubernetes-validations:
+                                - rule: self.matches(r"^https?://[^/\s?#@]+(/[^\s?#]*)?$")
+                                  message: expected an http or https URL, such as https://s3.example.com:9000
+                            region:
+                              type: string
+                              maxLength: 64
+                              description: Region of the bucket. Default us-east-1.
+                            credentialsSecretRef:
+                              type: object
+                              required:
+                                - name
+                              properties:
+                                name:
+                                  type: string
+                                  minLength: 1
+                                  maxLength: 253
+                                  pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                  description: >-
+                                    Secret in the same namespace with the keys AWS_ACCESS_KEY_ID and
+                                    AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary credentials. Default: the
+                                    pod's AWS identity, which is refreshed automatically: the IAM role of its
+                                    ServiceAccount (IRSA, EKS Pod Identity) or of the instance.
+                            serviceAccountName:
+                              type: string
+                              minLength: 1
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                              description: >-
+                                ServiceAccount in the same namespace whose IAM role can access the bucket. Used if
+                                credentialsSecretRef is not set. Default: `default`.
+                            caSecretRef:
+                              type: object
+                              required:
+                                - name
+                              properties:
+                                name:
+                                  type: string
+                                  minLength: 1
+                                  maxLength: 253
+                                  pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                  description: >-
+                                    Secret in the same namespace with the endpoint's CA bundle in `ca.crt`. Default: the
+                                    public CAs.
+                        volume:
+                          type: object
+                          required:
+                            - claimName
+                          properties:
+                            claimName:
+                              type: string
+                              minLength: 1
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                              description: PersistentVolumeClaim in the same namespace that pods can write to.
+                        sealKeySecretRef:
+                          type: object
+                          required:
+                            - name
+                          properties:
+                            name:
+                              type: string
+                              minLength: 1
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                              description: >-
+                                Secret in the same namespace with the backup encryption keys in `seal.key`, one per
+                                line. The first key encrypts, and any of them can decrypt. Default: backups are not
+                                encrypted.
+                      description: The location where backups are stored. Set exactly one of `s3` and `volume`.
+                      x-kubernetes-validations:
+                        - rule: has(self.s3) != has(self.volume)
+                          message: destination must have exactly one of s3 and volume
+                    path:
+                      type: string
+                      description: Path of that backup within its destination.
+                    requestHash:
+                      type: string
+                      description: Hash of the settings that the decision was made for.
+                  description: The decision of `spec.bootstrap.recover`.
                 renewal:
                   type: object
                   required:
@@ -1514,6 +1767,12 @@ spec:
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].message
           priority: 1
+        - name: Healthy
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].status
+        - name: Cause
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].reason
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -1521,6 +1780,7 @@ metadata:
   {{- if .Values.crds.keep }}
   annotations:
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Delete=false,Prune=false
   {{- end }}
   name: concordbackups.concord.io
 spec:
@@ -1877,6 +2137,12 @@ spec:
           type: string
           jsonPath: .status.conditions[?(@.type=="Succeeded")].message
           priority: 1
+        - name: Healthy
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].status
+        - name: Cause
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].reason
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -1884,6 +2150,7 @@ metadata:
   {{- if .Values.crds.keep }}
   annotations:
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Delete=false,Prune=false
   {{- end }}
   name: concordbackupschedules.concord.io
 spec:
@@ -2204,6 +2471,12 @@ spec:
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].message
           priority: 1
+        - name: Healthy
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].status
+        - name: Cause
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].reason
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -2211,6 +2484,7 @@ metadata:
   {{- if .Values.crds.keep }}
   annotations:
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Delete=false,Prune=false
   {{- end }}
   name: concordoperations.concord.io
 spec:
@@ -2259,7 +2533,9 @@ spec:
                 ttlSecondsAfterFinished:
                   type: integer
                   minimum: 0
-                  description: 'Time after the operation finishes at which this object is deleted. Default: it is kept.'
+                  description: >-
+                    Time after the operation finishes at which this object is deleted. Default: it is kept. It is also
+                    kept while a GitOps tool tracks it, because that would create and run it again.
                 transferLeader:
                   type: object
                   properties:
@@ -2319,18 +2595,15 @@ spec:
                   description: Deletes the history before a revision.
                 disarmAlarms:
                   type: object
-                  properties: {}
                   description: >-
                     Clears the NOSPACE alarm, which makes a full cluster reject writes. Members clear it automatically
                     once they have free space. Use this for members that cannot, because they are gone or run an older
                     version.
                 checkConsistency:
                   type: object
-                  properties: {}
                   description: Compares the data of all members at one revision.
                 raiseMachineVersion:
                   type: object
-                  properties: {}
                   description: >-
                     Finalizes an upgrade by raising the machine version to the latest that the members support. After
                     this, they cannot be downgraded to an older release.
@@ -2648,6 +2921,12 @@ spec:
           type: string
           jsonPath: .status.conditions[?(@.type=="Succeeded")].message
           priority: 1
+        - name: Healthy
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].status
+        - name: Cause
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].reason
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -2655,6 +2934,7 @@ metadata:
   {{- if .Values.crds.keep }}
   annotations:
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Delete=false,Prune=false
   {{- end }}
   name: concordusers.concord.io
 spec:
@@ -2791,6 +3071,20 @@ spec:
                       description: >-
                         If false, the Secret has no token, and any existing token is revoked immediately. Use it with
                         `serviceAccounts`. Default true.
+                    secretRef:
+                      type: object
+                      required:
+                        - name
+                      properties:
+                        name:
+                          type: string
+                          minLength: 1
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                          description: >-
+                            Secret of your own in this namespace, whose key `token` has the user's token: `cnc_`, 12
+                            random hex digits, `_` and 64 more. To rotate or revoke it, replace both parts. Default: the
+                            operator creates and rotates the token.
                     rotationPeriodSeconds:
                       type: integer
                       minimum: 60
@@ -2807,6 +3101,10 @@ spec:
                   x-kubernetes-validations:
                     - rule: self.?overlapSeconds.orValue(0) <= self.?rotationPeriodSeconds.orValue(7776000)
                       message: overlapSeconds must be at most rotationPeriodSeconds (default 90 days)
+                    - rule: '!has(self.secretRef) || !has(self.rotationPeriodSeconds) && self.?enabled.orValue(true)'
+                      message: >-
+                        the operator does not rotate or disable the token of secretRef: remove rotationPeriodSeconds and
+                        enabled
               x-kubernetes-validations:
                 - rule: self.clusterRef == oldSelf.clusterRef
                   message: 'clusterRef is immutable: create a new user'
@@ -2911,6 +3209,12 @@ spec:
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].message
           priority: 1
+        - name: Healthy
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].status
+        - name: Cause
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].reason
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -2918,6 +3222,7 @@ metadata:
   {{- if .Values.crds.keep }}
   annotations:
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Delete=false,Prune=false
   {{- end }}
   name: concordtenants.concord.io
 spec:
@@ -3100,6 +3405,12 @@ spec:
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].message
           priority: 1
+        - name: Healthy
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].status
+        - name: Cause
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].reason
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -3107,6 +3418,7 @@ metadata:
   {{- if .Values.crds.keep }}
   annotations:
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Delete=false,Prune=false
   {{- end }}
   name: deletion-protection.concord.io
 spec:
@@ -3139,6 +3451,7 @@ metadata:
   {{- if .Values.crds.keep }}
   annotations:
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Delete=false,Prune=false
   {{- end }}
   name: deletion-protection.concord.io
 spec:

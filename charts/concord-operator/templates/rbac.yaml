@@ -38,7 +38,7 @@ metadata:
     {{- include "concord-operator.labels" . | nindent 4 }}
 rules:
   {{- include "concord-operator.namespaceRules" . | nindent 2 }}
-  {{- include "concord-operator.nodeRules" . | nindent 2 }}
+  {{- include "concord-operator.clusterRules" . | nindent 2 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -384,6 +384,15 @@ spec:
                 - get
                 - list
             - apiGroups:
+                - admissionregistration.k8s.io
+              resources:
+                - validatingadmissionpolicies
+                - validatingadmissionpolicybindings
+              verbs:
+                - get
+              resourceNames:
+                - deletion-protection.concord.io
+            - apiGroups:
                 - coordination.k8s.io
               resources:
                 - leases

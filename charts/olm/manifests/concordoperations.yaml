@@ -49,7 +49,9 @@ spec:
                 ttlSecondsAfterFinished:
                   type: integer
                   minimum: 0
-                  description: 'Time after the operation finishes at which this object is deleted. Default: it is kept.'
+                  description: >-
+                    Time after the operation finishes at which this object is deleted. Default: it is kept. It is also
+                    kept while a GitOps tool tracks it, because that would create and run it again.
                 transferLeader:
                   type: object
                   properties:
@@ -109,18 +111,15 @@ spec:
                   description: Deletes the history before a revision.
                 disarmAlarms:
                   type: object
-                  properties: {}
                   description: >-
                     Clears the NOSPACE alarm, which makes a full cluster reject writes. Members clear it automatically
                     once they have free space. Use this for members that cannot, because they are gone or run an older
                     version.
                 checkConsistency:
                   type: object
-                  properties: {}
                   description: Compares the data of all members at one revision.
                 raiseMachineVersion:
                   type: object
-                  properties: {}
                   description: >-
                     Finalizes an upgrade by raising the machine version to the latest that the members support. After
                     this, they cannot be downgraded to an older release.
@@ -438,3 +437,9 @@ spec:
           type: string
           jsonPath: .status.conditions[?(@.type=="Succeeded")].message
           priority: 1
+        - name: Healthy
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].status
+        - name: Cause
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Healthy")].reason

@@ -303,3 +303,18 @@ export const RestoreSource = Type.Object(
   },
 );
 export type RestoreSource = Static<typeof RestoreSource>;
+
+export const Recover = Type.Object(
+  {
+    destinations: Type.Array(BackupDestination, {
+      minItems: 1,
+      maxItems: 4,
+      "x-kubernetes-list-type": "atomic",
+      description: "The destinations of the cluster's continuous backup and of its schedules. All must be readable.",
+    }),
+  },
+  {
+    description:
+      "Makes a new ConcordCluster continue an earlier one with the same name and namespace. It takes back that cluster's volumes if they exist, otherwise restores its newest backup, and starts empty only if there is neither. If that is uncertain, it waits, and the Stalled condition says why.",
+  },
+);

@@ -61,6 +61,18 @@ export const RenewalStatus = Type.Object(
 );
 export type RenewalStatus = Static<typeof RenewalStatus>;
 
+export const RecoveryStatus = Type.Object(
+  {
+    source: choice(["Volumes", "Backup", "Empty"], "The data that the cluster started from."),
+    clusterID: Type.Optional(Type.String({ description: "ID of the cluster whose backup was chosen." })),
+    destination: Type.Optional(BackupDestination),
+    path: Type.Optional(Type.String({ description: "Path of that backup within its destination." })),
+    requestHash: Type.String({ description: "Hash of the settings that the decision was made for." }),
+  },
+  { description: "The decision of `spec.bootstrap.recover`." },
+);
+export type RecoveryStatus = Static<typeof RecoveryStatus>;
+
 export const ContinuousBackupStatus = Type.Object(
   {
     path: Type.String({
@@ -110,6 +122,7 @@ export const ConcordClusterStatus = Type.Object({
     }),
   ),
   founding: Type.Optional(BootstrapStatus),
+  recovery: Type.Optional(RecoveryStatus),
   renewal: Type.Optional(RenewalStatus),
   relocation: Type.Optional(RelocationStatus),
   bootstrapTime: Type.Optional(

@@ -1,7 +1,7 @@
 import { Type, type Static } from "typebox";
 import { AccessSpec } from "./access.ts";
 import { BackupPods } from "./backup-pods.ts";
-import { ContinuousBackup, RestoreSource } from "./backup.ts";
+import { ContinuousBackup, Recover, RestoreSource } from "./backup.ts";
 import { ConfigSpec } from "./config.ts";
 import {
   choice,
@@ -112,7 +112,7 @@ export const StorageSpec = Type.Object(
         whenRecreated: Type.Optional(
           choice(
             ["Adopt", "StartEmpty"],
-            "What a new ConcordCluster does with the PVCs that a deleted one of the same name left behind. Adopt: it continues with their data. StartEmpty (default): it gets new PVCs, and the RetainedData condition reports the old ones.",
+            "What a new ConcordCluster does with the PVCs that a deleted one of the same name left behind. Adopt: it continues with their data, client CA and tokens. StartEmpty (default): it gets new PVCs, and the RetainedData condition reports the old ones.",
           ),
         ),
         whenScaled: Type.Optional(
@@ -280,10 +280,13 @@ export const ConcordClusterSpec = Type.Object(
     continuousBackup: Type.Optional(ContinuousBackup),
     bootstrap: Type.Optional(
       Type.Object(
-        { restore: Type.Optional(RestoreSource) },
+        { restore: Type.Optional(RestoreSource), recover: Type.Optional(Recover) },
         {
           description:
-            "The initial data of the cluster. It is used only once, so you can remove it when the cluster is Ready.",
+            "The initial data of the cluster. You can remove `restore` when the cluster is Ready. `recover` is meant to stay.",
+          "x-kubernetes-validations": [
+            { rule: "!has(self.restore) || !has(self.recover)", message: "set only one of restore and recover" },
+          ],
         },
       ),
     ),
@@ -314,6 +317,13 @@ export const ConcordClusterSpec = Type.Object(
   },
   {
     description: "Desired state of the cluster. An empty spec creates three members with TLS and a 1 GiB volume each.",
+    "x-kubernetes-validations": [
+      {
+        rule: "!has(self.bootstrap) || !has(self.bootstrap.recover) || !has(self.storage) || !has(self.storage.retentionPolicy) || !has(self.storage.retentionPolicy.whenRecreated) || self.storage.retentionPolicy.whenRecreated == 'Adopt'",
+        message:
+          "bootstrap.recover takes back the cluster's volumes: remove storage.retentionPolicy.whenRecreated, or set it to Adopt",
+      },
+    ],
   },
 );
 export type ConcordClusterSpec = Static<typeof ConcordClusterSpec>;

@@ -12,6 +12,9 @@ export const CONDITION_TYPES = [
   "ContinuousBackup",
   "RetainedData",
   "DataSetAside",
+  "EarlierBackup",
+  "DeletionProtected",
+  "Healthy",
 ] as const;
 export type ConditionType = (typeof CONDITION_TYPES)[number];
 

@@ -78,7 +78,7 @@ function buildCrd(kind: Kind): Json {
           storage: true,
           schema: { openAPIV3Schema: rootSchema(kind) },
           subresources: { status: {}, ...kind.subresources },
-          additionalPrinterColumns: kind.columns,
+          additionalPrinterColumns: [...kind.columns, ...HEALTH_COLUMNS],
         },
       ],
     },
@@ -91,6 +91,12 @@ const column = (name: string, type: string, jsonPath: string, priority = 0): Jso
   jsonPath,
   ...(priority === 0 ? {} : { priority }),
 });
+
+/** These come last, because scripts read the other columns by position. */
+const HEALTH_COLUMNS = [
+  column("Healthy", "string", '.status.conditions[?(@.type=="Healthy")].status'),
+  column("Cause", "string", '.status.conditions[?(@.type=="Healthy")].reason'),
+];
 
 const CLUSTER: Kind = {
   kind: KIND,
@@ -256,7 +262,10 @@ function rootSchema({ description, spec, status, specDefault, nameLengthMax, nam
   };
 }
 
-/** Converts TypeBox output to a structural schema, in which maps use `additionalProperties`. */
+/**
+ * Converts TypeBox output to a structural schema, in which maps use `additionalProperties`. It omits an empty
+ * `properties`, which the API server would drop, and Argo CD would then report as drift.
+ */
 function structural(schema: unknown): Json {
   return convert(JSON.parse(JSON.stringify(schema))) as Json;
 }
@@ -265,7 +274,8 @@ function convert(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(convert);
   if (typeof value !== "object" || value === null) return value;
   const { patternProperties, ...rest } = value as Json;
-  const converted = Object.fromEntries(Object.entries(rest).map(([key, field]) => [key, convert(field)]));
+  const fields = Object.entries(rest).filter(([key, field]) => key !== "properties" || JSON.stringify(field) !== "{}");
+  const converted = Object.fromEntries(fields.map(([key, field]) => [key, convert(field)]));
   if (patternProperties === undefined) return converted;
   return { ...converted, additionalProperties: convert(Object.values(patternProperties as Json)[0]) };
 }

@@ -81,7 +81,7 @@ const FORMS: Readonly<Record<string, Examples>> = {
 
 /** Fields that hold the name of another object. */
 const NAME_FIELDS =
-  /(^|\.)(clusterRef|backupRef|\w+SecretRef)\.name$|(^|\.)(claimName|secretName|serviceAccountName|volumeClaimNames\[\])$/;
+  /(^|\.)(clusterRef|backupRef|\w+SecretRef|secretRef)\.name$|(^|\.)(claimName|secretName|serviceAccountName|volumeClaimNames\[\])$/;
 
 interface Schema {
   readonly pattern?: string;

@@ -113,7 +113,8 @@ export const ConcordOperationSpec = Type.Object(
     ttlSecondsAfterFinished: Type.Optional(
       Type.Integer({
         minimum: 0,
-        description: "Time after the operation finishes at which this object is deleted. Default: it is kept.",
+        description:
+          "Time after the operation finishes at which this object is deleted. Default: it is kept. It is also kept while a GitOps tool tracks it, because that would create and run it again.",
       }),
     ),
     transferLeader: Type.Optional(TASKS.transferLeader),

@@ -35,3 +35,19 @@ export type OperationRecord = Static<typeof OperationRecord>;
 
 export const readOperationRecord = (text: string | undefined): OperationRecord | undefined =>
   readJson(OperationRecord, text);
+
+/** The tokens of one ConcordUser, in the Secret that outlives its cluster's ConcordCluster. */
+const KeptToken = Type.Object({
+  /** The UIDs of the ConcordCluster and the ConcordUser that the tokens were issued for. */
+  objectUID: Type.String(),
+  userUID: Type.String(),
+  tokens: Type.Object({ token: Type.String(), previous: Type.String(), rotatedAt: Type.Number() }),
+  /** The time, in Unix milliseconds, at which the operator found the ConcordUser deleted. */
+  deletedAt: Type.Optional(Type.Number()),
+});
+export type KeptToken = Static<typeof KeptToken>;
+
+const KeptTokens = Type.Record(Type.String(), KeptToken);
+
+export const readKeptTokens = (text: string | undefined): Record<string, KeptToken> | undefined =>
+  readJson(KeptTokens, text);

@@ -77,6 +77,11 @@ export const ConcordUserSpec = Type.Object(
                 "If false, the Secret has no token, and any existing token is revoked immediately. Use it with `serviceAccounts`. Default true.",
             }),
           ),
+          secretRef: Type.Optional(
+            reference(
+              "Secret of your own in this namespace, whose key `token` has the user's token: `cnc_`, 12 random hex digits, `_` and 64 more. To rotate or revoke it, replace both parts. Default: the operator creates and rotates the token.",
+            ),
+          ),
           rotationPeriodSeconds: seconds(60, "Age at which the token is rotated. Default 90 days."),
           overlapSeconds: seconds(
             0,
@@ -89,6 +94,11 @@ export const ConcordUserSpec = Type.Object(
             {
               rule: `self.?overlapSeconds.orValue(0) <= self.?rotationPeriodSeconds.orValue(${ROTATION_SECONDS_DEFAULT})`,
               message: "overlapSeconds must be at most rotationPeriodSeconds (default 90 days)",
+            },
+            {
+              rule: "!has(self.secretRef) || !has(self.rotationPeriodSeconds) && self.?enabled.orValue(true)",
+              message:
+                "the operator does not rotate or disable the token of secretRef: remove rotationPeriodSeconds and enabled",
             },
           ],
         },

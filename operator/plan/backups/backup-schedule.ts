@@ -14,6 +14,15 @@ import { isCopy } from "./backup-record.ts";
 import { hasSucceeded, isOver } from "./finite.ts";
 import type { ObjectIdentity } from "../observed.ts";
 import { conditionOf, withTransitionTimes } from "../status/condition-list.ts";
+import {
+  degraded,
+  GRACE_MS,
+  type Health,
+  healthCondition,
+  healthy,
+  isUnsettled,
+  progressing,
+} from "../status/health.ts";
 import { formatTime, parseTime } from "../time.ts";
 
 export interface ScheduleInfo extends ObjectIdentity {
@@ -23,6 +32,8 @@ export interface ScheduleInfo extends ObjectIdentity {
 
 export interface ObservedSchedule {
   readonly schedule: ScheduleInfo;
+  /** Whether the schedule's ConcordCluster does not exist. */
+  readonly lacksCluster?: boolean;
   /** All backups in the schedule's namespace. */
   readonly backups: readonly BackupInfo[];
   /** Run times according to the cron expression, in Unix milliseconds. */
@@ -76,14 +87,16 @@ export function planSchedule(observed: ObservedSchedule, now: number): ScheduleP
   const remove = surplus(schedule, backups, now);
   const next = schedule.spec.suspend === true ? undefined : runs.next;
   const newest = bySuccess(backups)[0];
+  const { conditions: previous = [] } = schedule.status;
+  const ready = readiness(observed, backups);
+  const health = scheduleHealth(observed, ready, backups, begun !== undefined);
+  const conditions = [
+    ...withTransitionTimes([["Ready", ready]], previous, schedule.generation, now),
+    ...healthCondition(health, previous, schedule.generation, now),
+  ];
   const status = compact<ConcordBackupScheduleStatus>({
     observedGeneration: schedule.generation,
-    conditions: withTransitionTimes(
-      [["Ready", readiness(observed, backups)]],
-      schedule.status.conditions ?? [],
-      schedule.generation,
-      now,
-    ),
+    conditions,
     lastScheduleTime: due === undefined ? schedule.status.lastScheduleTime : formatTime(due),
     lastSuccessfulTime: newest?.status.completionTime ?? schedule.status.lastSuccessfulTime,
     lastSuccessfulBackup: newest?.name,
@@ -97,7 +110,10 @@ export function planSchedule(observed: ObservedSchedule, now: number): ScheduleP
     ...newFault(observed),
   ];
   // Changes to backups trigger a reconcile, but the next run and the aging of backups need a timer.
-  const requeueAfterMs = Math.min(REQUEUE_MS_MAX, Math.max(REQUEUE_MS_MIN, (next ?? Infinity) - now));
+  const requeueAfterMs = Math.min(
+    health.state === "Degraded" && isUnsettled(conditions) ? GRACE_MS : REQUEUE_MS_MAX,
+    Math.max(REQUEUE_MS_MIN, (next ?? Infinity) - now),
+  );
   return { status, create: present === undefined ? desired : undefined, remove, requeueAfterMs, events };
 }
 
@@ -161,6 +177,38 @@ function readiness({ schedule, runs }: ObservedSchedule, backups: readonly Backu
   if (runs.fault !== undefined) return { status: "False", reason: "InvalidSchedule", message: runs.fault };
   if (schedule.spec.suspend === true) return { status: "True", reason: "Suspended", message: "" };
   return { status: "True", reason: "Scheduled", message: formerClusterText(backups) };
+}
+
+/** A schedule is only as healthy as its last backup. That no longer counts once the destination has been corrected. */
+function scheduleHealth(
+  { schedule, lacksCluster }: ObservedSchedule,
+  ready: ConditionValue,
+  backups: readonly BackupInfo[],
+  isStarting: boolean,
+): Health {
+  if (ready.status !== "True") return degraded(ready);
+  if (schedule.spec.suspend === true) return progressing({ reason: "Paused", message: "The schedule is suspended" });
+  if (lacksCluster === true) {
+    const message = `ConcordCluster ${schedule.spec.clusterRef.name} not found. Create it, or correct spec.clusterRef`;
+    return degraded({ reason: "ClusterNotFound", message }, GRACE_MS);
+  }
+  const newestFirst = backups
+    .filter((backup) => !backup.deleting && isSameBackup(backup, schedule))
+    .toSorted((a, b) => startedAt(b) - startedAt(a));
+  const problemOf = ({ status }: BackupInfo) =>
+    status.conditions?.find(
+      (each) => (each.type === "Healthy" || each.type === "Succeeded") && each.status === "False",
+    );
+  const last = newestFirst.find((backup) => isOver(backup) || problemOf(backup) !== undefined);
+  const problem = last && problemOf(last);
+  if (last !== undefined && problem !== undefined) {
+    const next = "Fix the cause, and then delete that ConcordBackup or wait for the next one";
+    return degraded({ reason: "BackupFailing", message: `ConcordBackup ${last.name}: ${problem.message}. ${next}` });
+  }
+  const isFirst = last === undefined && (isStarting || newestFirst.length > 0);
+  return isFirst
+    ? progressing({ reason: "FirstBackup", message: "The first backup has not finished" })
+    : healthy(ready);
 }
 
 /** Points to the last backup of an earlier cluster, because the newest one may be of a cluster that began empty. */

@@ -100,7 +100,12 @@ export function planBackup(observed: ObservedBackup, now: number): BackupPlan {
     return { ...rest, action: { type: "setFinalizer", present: true }, requeueAfterMs: POLL_MS };
   const pending = (reason: string, message: string): BackupPlan => ({
     ...rest,
-    status: finiteStatus(backup, { succeeded: "Unknown", reason, message }, {}, now),
+    status: finiteStatus(
+      backup,
+      { succeeded: "Unknown", reason, message, lacksCluster: cluster === undefined },
+      {},
+      now,
+    ),
     requeueAfterMs: RETRY_MS,
   });
   // The Job most likely belongs to a just-deleted ConcordBackup with the same name, and is about to be collected.

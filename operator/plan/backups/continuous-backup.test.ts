@@ -2,9 +2,8 @@ import { describe, expect, it } from "vitest";
 import { CLUSTER_ID, newCluster, NOW, runningCluster, statefulSet } from "../../../test/support/operator/observed.ts";
 import type { ConcordClusterStatus } from "../../api/v1alpha1/cluster-status.ts";
 import type { KubernetesObject } from "../../resources/object.ts";
-import { isDecisive } from "../actions.ts";
-import type { Observed, ShipperInfo, ShipperPod } from "../observed.ts";
-import type { ShipperReport } from "./shipper-report.ts";
+import type { Observed } from "../observed.ts";
+import type { ShipperInfo, ShipperPod, ShipperReport } from "./shipper-report.ts";
 import { plan } from "../plan.ts";
 import { conditionOf } from "../status/condition-list.ts";
 import { buildView } from "../view.ts";
@@ -165,7 +164,7 @@ describe("a continuous backup", () => {
 
   it("replaces a pod on an unreachable node or with an outdated template", () => {
     const removed = (isReady: boolean, changed: Partial<ShipperPod>) =>
-      planned(isReady, { ...SHIPPER, pod: { ...POD, ...changed } }).actions.find(isDecisive);
+      planned(isReady, { ...SHIPPER, pod: { ...POD, ...changed } }).actions.find(({ type }) => type === "deleteObject");
     const pod = { type: "deleteObject", kind: "Pod", uid: "p" };
     expect(removed(false, { deleting: true, overdue: true })).toMatchObject({ ...pod, force: true });
     expect(removed(false, { deleting: true })).toBeUndefined();

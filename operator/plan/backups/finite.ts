@@ -4,6 +4,8 @@ import type { ConditionValue } from "../../api/v1alpha1/conditions.ts";
 import { compact } from "../../resources/object.ts";
 import type { DeleteObjectAction } from "../actions.ts";
 import { conditionOf, withTransitionTimes } from "../status/condition-list.ts";
+import { degraded, GRACE_MS, type Health, healthCondition, healthy, progressing } from "../status/health.ts";
+import { isObstacleReason } from "./obstacle.ts";
 
 /** Deletes a Job, so that another with the same name can be created. */
 export const deleteJob = ({ name, uid }: JobInfo, reason: string): DeleteObjectAction => ({
@@ -20,6 +22,8 @@ export interface Outcome {
   readonly succeeded: ConditionValue["status"];
   readonly reason: string;
   readonly message: string;
+  /** Whether it waits for a ConcordCluster that does not exist. */
+  readonly lacksCluster?: boolean;
 }
 
 interface FiniteStatus {
@@ -54,18 +58,19 @@ export function finiteStatus<Status extends FiniteStatus>(
 }
 
 /**
- * Returns the conditions for an outcome. Succeeded is for users, and the other conditions are for kstatus. A failure is
+ * Returns the conditions for an outcome. Succeeded is for users, and Ready, Reconciling and Stalled are for kstatus. A failure is
  * Stalled, since waiting cannot fix it.
  */
 function outcomeConditions(
-  { succeeded, reason, message }: Outcome,
+  outcome: Outcome,
   previous: readonly Condition[] | undefined,
   generation: number,
   now: number,
 ): Condition[] {
+  const { succeeded, reason, message } = outcome;
   const value = (type: string, status: ConditionValue["status"]) => [type, { status, reason, message }] as const;
   const isOver = succeeded !== "Unknown";
-  return withTransitionTimes(
+  const conditions = withTransitionTimes(
     [
       value("Succeeded", succeeded),
       value("Ready", succeeded === "True" ? "True" : "False"),
@@ -76,4 +81,10 @@ function outcomeConditions(
     generation,
     now,
   );
+  return [...conditions, ...healthCondition(healthOf(outcome), previous, generation, now)];
+}
+
+function healthOf(outcome: Outcome): Health {
+  if (isObstacleReason(outcome.reason) || outcome.lacksCluster === true) return degraded(outcome, GRACE_MS);
+  return { True: healthy, False: degraded, Unknown: progressing }[outcome.succeeded](outcome);
 }

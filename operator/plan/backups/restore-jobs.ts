@@ -4,10 +4,10 @@ import { deleteJob } from "./finite.ts";
 import type { Observed, JobInfo } from "../observed.ts";
 import { act, wait, type Step } from "../step.ts";
 
-/** Records a hash of `bootstrap.restore` on a Job, so that the Job can be recognized as outdated after an edit. */
+/** Records a hash of the source on a Job, so that the Job can be recognized as outdated after an edit. */
 export function restoreAnnotations({ cluster }: Observed): Readonly<Record<string, string>> {
   const { spec, status } = cluster;
-  const restore = status.renewal === undefined ? spec.bootstrap?.restore : undefined;
+  const restore = status.renewal === undefined ? (spec.bootstrap?.restore ?? status.recovery) : undefined;
   return restore === undefined ? {} : { [ANNOTATION.restoreHash]: contentHash(restore) };
 }
 
@@ -24,7 +24,8 @@ export function isOutdatedJob(observed: Observed, job: JobInfo | undefined): job
 export function outdatedJobStep(observed: Observed, jobs: readonly (JobInfo | undefined)[]): Step | undefined {
   const former = jobs.find((job) => isOutdatedJob(observed, job));
   if (former === undefined) return undefined;
-  const why = "bootstrap.restore was changed";
+  const why =
+    observed.cluster.status.recovery === undefined ? "bootstrap.restore was changed" : "other data was chosen";
   if (former.deleting === true) return wait("Restoring", `Waiting for Job ${former.name} to terminate: ${why}`);
   return act("Restoring", `Deleting Job ${former.name}: ${why}`, { ...deleteJob(former, why), withPods: true });
 }

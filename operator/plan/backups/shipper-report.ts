@@ -1,3 +1,5 @@
+import type { Obstacle } from "../observed.ts";
+
 /** A point of recoverability. */
 export interface ShippedState {
   readonly revision: number;
@@ -15,4 +17,33 @@ export interface ShipperReport {
   readonly fault: string;
   /** Whether the cluster lacks the backup's history. Shippers up to 0.3.0 do not check that, and omit the field. */
   readonly diverged?: boolean;
+}
+
+export interface ShipperInfo {
+  readonly pod: ShipperPod | undefined;
+  /** The reason why the pod is missing or not running, or empty if it is unknown. */
+  readonly problem: string;
+  /** The same problem, if it keeps the pod from starting. */
+  readonly obstacle?: Obstacle | undefined;
+  /** The current minute since the epoch, while the pod is being refused. */
+  readonly retryMinute?: number | undefined;
+  readonly report: ShipperReport | undefined;
+  /** How long the last revision has been unchanged, measured only by this process's clock. */
+  readonly unchangedMs?: number | undefined;
+  /** The last report that this process received, possibly from an earlier pod. */
+  readonly lastReport: ShipperReport | undefined;
+}
+
+/** The pod that runs a cluster's continuous backup. */
+export interface ShipperPod {
+  readonly name: string;
+  readonly uid: string;
+  readonly nodeName: string | undefined;
+  readonly deleting: boolean;
+  /** Whether the pod is still terminating well after its grace period. */
+  readonly overdue: boolean;
+  /** Hash of the template that the pod was created from. */
+  readonly templateHash: string | undefined;
+  /** Whether Kubernetes has lost contact with the pod's node. */
+  readonly isNodeSilent: boolean;
 }

@@ -43,7 +43,7 @@ function identityOf(cluster: ClusterInfo, labelled: readonly ObjectInfo[]): stri
   // If the ConcordCluster was itself restored, its `bootstrap.restore` is old and does not request other data.
   if (restored !== undefined && (cluster.isRestored === true || !asksForOtherData(cluster.spec, record)))
     return restored;
-  return adoptableCluster(cluster.spec, retained)?.uid ?? objectUid(cluster);
+  return adoptableCluster(cluster, retained)?.uid ?? objectUid(cluster);
 }
 
 const isUnowned = (object: ObjectInfo): boolean =>

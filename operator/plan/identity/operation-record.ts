@@ -3,9 +3,10 @@ import { type OperationRecord, readOperationRecord } from "../../api/v1alpha1/re
 import { canonicalJson } from "../../resources/hash.ts";
 import { type ClusterName, objectUid } from "../../resources/names.ts";
 import { isOver } from "../backups/finite.ts";
-import type { OperationInfo } from "../observed.ts";
+import type { ClusterInfo, OperationInfo } from "../observed.ts";
 import { conditionOf } from "../status/condition-list.ts";
 import { done, failed, type TaskPlan } from "../tasks.ts";
+import { parseTime } from "../time.ts";
 
 const INTERRUPTED =
   "The operation was requested before the cluster was restored or created again, so it does not run. If you still need it, create a new one";
@@ -23,6 +24,18 @@ export function carriedOver(cluster: ClusterName, operation: OperationInfo): Tas
   if (!isCopyOfRequest || record.objectUID === objectUid(cluster)) return undefined;
   const { succeeded = false, reason = "Interrupted", message = INTERRUPTED } = record.outcome ?? {};
   return succeeded ? done(message) : failed(reason, message);
+}
+
+/**
+ * Ends an operation that a GitOps tool has created again together with its cluster, which continues earlier data.
+ *
+ * @returns undefined if the operation should run
+ */
+export function syncedAgain({ adoptedBy, status }: ClusterInfo, operation: OperationInfo): TaskPlan | undefined {
+  const continues = adoptedBy !== undefined || status.recovery?.source === "Backup";
+  const isEarly = operation.createdAt < (parseTime(status.bootstrapTime ?? "") ?? Infinity);
+  if (operation.isTracked !== true || !continues || !isEarly) return undefined;
+  return done("The operation was synced together with a cluster that continues earlier data, so it does not run again");
 }
 
 /** Releases up to 0.3.0 wrote no record, but Velero labels what it restores. */

@@ -5,7 +5,7 @@ import { contentHash } from "../../resources/hash.ts";
 import { LABEL } from "../../resources/labels.ts";
 import { parseVolumeClaimName } from "../../resources/names.ts";
 import { volumeRecordOf } from "../../resources/volume-record.ts";
-import type { ObjectInfo } from "../observed.ts";
+import type { ClusterInfo, ObjectInfo } from "../observed.ts";
 import type { View } from "../view.ts";
 
 /** The volumes that one cluster has left behind. */
@@ -50,11 +50,17 @@ export function asksForOtherData({ bootstrap }: ConcordClusterSpec, record: Volu
   return bootstrap?.restore !== undefined && contentHash(bootstrap.restore) !== record?.restore?.hash;
 }
 
-/** Returns the cluster that a new ConcordCluster with this spec continues. */
+/** Returns whether the client CA and the users' tokens are kept for a later adoption. */
+export const keepsCredentials = ({ storage, bootstrap }: ConcordClusterSpec): boolean =>
+  storage?.retentionPolicy?.whenDeleted !== "Delete" &&
+  (storage?.retentionPolicy?.whenRecreated === "Adopt" || bootstrap?.recover !== undefined);
+
+/** Returns the cluster that a new ConcordCluster continues. */
 export function adoptableCluster(
-  spec: ConcordClusterSpec,
+  { spec, status }: Pick<ClusterInfo, "spec" | "status">,
   [newest]: readonly RetainedCluster[],
 ): RetainedCluster | undefined {
+  if (spec.bootstrap?.recover !== undefined) return status.recovery?.source === "Volumes" ? newest : undefined;
   const isWanted = spec.storage?.retentionPolicy?.whenRecreated === "Adopt";
   return isWanted && !asksForOtherData(spec, newest?.record) ? newest : undefined;
 }

@@ -3,12 +3,14 @@ import type { ConditionType, ConditionValue } from "../../api/v1alpha1/condition
 import { rejectionText } from "./advice.ts";
 import { fullMembers, FREE_SPACE } from "./alarms.ts";
 import { backupCondition } from "../backups/continuous-backup.ts";
+import { planEarlierBackup } from "../backups/earlier-backup.ts";
 import { retainedDataCondition } from "../identity/retained.ts";
 import { conflictingMembers } from "../invariants.ts";
 import { isRemoved } from "../members/present-members.ts";
 import type { Rejection } from "../observed.ts";
 import { obstacleIn, type Step } from "../step.ts";
 import { criticalZone, mayFail, sharedNodes } from "../members/redundancy.ts";
+import { protectionCondition } from "./protection.ts";
 import { specWarnings } from "./remarks.ts";
 import { setAsideCondition } from "./set-aside.ts";
 import { type MemberProblem, problemText } from "./problems.ts";
@@ -36,13 +38,14 @@ export interface ConditionInput {
   readonly completing: boolean;
 }
 
-type Entry = readonly [ConditionType, ConditionValue];
+/** All conditions except `Healthy`, which summarizes them. */
+export type Conditions = Readonly<Record<Exclude<ConditionType, "Healthy">, ConditionValue>>;
 
 /**
  * Plans all conditions. kstatus reads Reconciling, Stalled and Ready in that order, so a stalled cluster is not
  * reconciling, a steady cluster is neither, and Ready is present from the first write.
  */
-export function planConditions(input: ConditionInput): readonly Entry[] {
+export function planConditions(input: ConditionInput): Conditions {
   const { view } = input;
   const available = availableCondition(input);
   const stalled = stalledCondition(input);
@@ -51,20 +54,22 @@ export function planConditions(input: ConditionInput): readonly Entry[] {
   const ready = readyCondition(input, available, stalled, incomplete);
   const reconciling = reconcilingCondition(input, stalled, incomplete);
   const { problems } = input;
-  return [
-    ["Ready", ready.status === "True" ? ready : withReason(explained(ready, problems), problems)],
-    ["Available", available],
-    ["Progressing", progressingCondition(input, incomplete)],
-    ["Degraded", degradedCondition(input)],
-    ["Initialized", initializedCondition(input)],
-    ["Reconciling", reconciling.status === "True" ? explained(reconciling, problems) : reconciling],
-    ["Stalled", stalled.reason === "ProgressDeadlineExceeded" ? explained(stalled, problems) : stalled],
-    ["UpdatePending", pending],
-    ["CertificatesReady", certificatesCondition(input)],
-    ["ContinuousBackup", backupCondition(view)],
-    ["RetainedData", retainedDataCondition(view)],
-    ["DataSetAside", setAsideCondition(view)],
-  ];
+  return {
+    Ready: ready.status === "True" ? ready : withReason(explained(ready, problems), problems),
+    Available: available,
+    Progressing: progressingCondition(input, incomplete),
+    Degraded: degradedCondition(input),
+    Initialized: initializedCondition(input),
+    Reconciling: reconciling.status === "True" ? explained(reconciling, problems) : reconciling,
+    Stalled: stalled.reason === "ProgressDeadlineExceeded" ? explained(stalled, problems) : stalled,
+    UpdatePending: pending,
+    CertificatesReady: certificatesCondition(input),
+    ContinuousBackup: backupCondition(view),
+    RetainedData: retainedDataCondition(view),
+    DataSetAside: setAsideCondition(view),
+    EarlierBackup: planEarlierBackup(view).condition,
+    DeletionProtected: protectionCondition(view.observed),
+  };
 }
 
 const condition = (status: ConditionValue["status"], reason: string, message: string): ConditionValue => ({

@@ -1,5 +1,5 @@
 import type { ConcordClusterStatus } from "../../api/v1alpha1/cluster-status.ts";
-import type { ActStep } from "../step.ts";
+import type { Step } from "../step.ts";
 import type { Observed } from "../observed.ts";
 import { isObstacleReason } from "../backups/obstacle.ts";
 import { isOutdatedJob } from "../backups/restore-jobs.ts";
@@ -21,10 +21,11 @@ const CHANGED_TOO_LATE =
 export function planEvents(
   observed: Observed,
   next: ConcordClusterStatus,
-  action: ActStep | undefined,
+  step: Step | undefined,
 ): readonly PlannedEvent[] {
   const { status: previous, uid, adoptedBy } = observed.cluster;
-  const events: PlannedEvent[] = action === undefined ? [] : [normal(action.reason, action.message)];
+  const events: PlannedEvent[] = step?.type === "act" ? [normal(step.reason, step.message)] : [];
+  if (step?.type === "wait" && step.recovery !== undefined) events.push(normal("DataChosen", step.message));
   if (previous.clusterID === undefined && next.clusterID !== undefined) {
     events.push(normal("ClusterIDAssigned", `The cluster ID is ${next.clusterID}`));
   }
@@ -39,7 +40,7 @@ export function planEvents(
   if (previous.leader !== undefined && next.leader !== undefined && previous.leader !== next.leader) {
     events.push(normal("LeaderChanged", `The leader changed from ${previous.leader} to ${next.leader}`));
   }
-  for (const type of ["Stalled", "Degraded", "RetainedData", "DataSetAside"]) {
+  for (const type of ["Stalled", "Degraded", "RetainedData", "DataSetAside", "EarlierBackup"]) {
     const before = conditionOf(previous.conditions, type);
     const after = conditionOf(next.conditions, type);
     if (after?.status === "True" && (before?.status !== "True" || before.reason !== after.reason)) {

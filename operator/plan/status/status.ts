@@ -4,6 +4,8 @@ import { selectorLabels } from "../../resources/labels.ts";
 import { memberName, objectUid, volumeClaimName } from "../../resources/names.ts";
 import { compact } from "../../resources/object.ts";
 import { accessStatus } from "../access.ts";
+import { clusterHealth } from "./cluster-health.ts";
+import { healthCondition } from "./health.ts";
 import { conditionOf, withTransitionTimes } from "./condition-list.ts";
 import { planConditions, type ConditionInput } from "./conditions.ts";
 import { continuousBackupStatus } from "../backups/continuous-backup.ts";
@@ -54,7 +56,11 @@ export function planStatus(view: View, options: StatusOptions, now: number): Con
     completing: isFirstTime(previous, "Degraded") && !deadlinePassed,
     deadlinePassed,
   };
-  const conditions = withTransitionTimes(planConditions(input), previous.conditions ?? [], generation, now);
+  const values = planConditions(input);
+  const conditions = [
+    ...withTransitionTimes(Object.entries(values), previous.conditions ?? [], generation, now),
+    ...healthCondition(clusterHealth(input, values), previous.conditions, generation, now),
+  ];
   const ready = conditionOf(conditions, "Ready")?.status === "True";
   const bootstrapTime = previous.bootstrapTime ?? (view.bootstrapped ? formatTime(now) : undefined);
   return compact({
@@ -63,6 +69,7 @@ export function planStatus(view: View, options: StatusOptions, now: number): Con
     clusterID: options.step?.type === "wait" && options.step.found ? view.observed.proposedClusterId : view.clusterId,
     identity: { uid: view.observed.cluster.uid, objectUID: objectUid(view.observed.cluster) },
     founding,
+    recovery: (options.step?.type === "wait" ? options.step.recovery : undefined) ?? previous.recovery,
     renewal: previous.renewal,
     relocation: relocationStatus(view, options.step, now),
     bootstrapTime,

@@ -48,6 +48,7 @@ function run(members: FakeMembers, verb: string, args: readonly string[]): { exi
     const saved = { file: args[0] ?? "", bytes: 1000, sha256: "ab".repeat(32), clusterId, revision: 7 };
     return { exitCode: 0, message: JSON.stringify(saved) };
   }
+  if (verb === "list") return { exitCode: 0, message: JSON.stringify(members.backups) };
   if (verb !== "found") return { exitCode: 0, message: "" };
   try {
     const request = { clusterId: flag("cluster-id"), clusterUid: flag("cluster-uid"), size: Number(flag("size")) };

@@ -4,6 +4,7 @@ import https from "node:https";
 import { text as readText } from "node:stream/consumers";
 import { TLSSocket } from "node:tls";
 import { isDeepStrictEqual } from "node:util";
+import type { FoundBackups } from "../../../node/contract/saved-backup.ts";
 import { parseCertificate, splitBundle } from "../../../common/certificates/certificate.ts";
 import { ERROR_TABLE, type ErrorCode } from "../../../node/client/index.ts";
 import type { AddLearnerRequest, GrantRequest, MemberStatus } from "../../../node/client/index.ts";
@@ -80,6 +81,8 @@ export class FakeMembers {
   readonly port: number;
   /** Every change made through an admin API, as `verb subject`. */
   readonly changes: string[] = [];
+  /** Every Job that lists a destination reports these backups. */
+  backups: FoundBackups = { clusters: [], problems: [] };
   hook: ApiHook = () => undefined;
   onChange: () => void = () => undefined;
 

@@ -181,13 +181,19 @@ export class Storage {
     return gone;
   }
 
-  /** Deletes the objects that this uid owns, as background deletion does. */
+  /** Deletes the objects that only this uid owns, as background deletion does. The others lose that owner. */
   #collect(uid: string): void {
     for (const resource of this.#objects.keys())
       for (const { metadata } of this.list(resource)) {
         const owners = metadata["ownerReferences"];
-        if (Array.isArray(owners) && owners.some((owner) => isObject(owner) && owner["uid"] === uid))
-          this.delete({ resource, namespace: metadata["namespace"] as string, name: metadata.name });
+        if (!Array.isArray(owners) || !owners.some((owner) => isObject(owner) && owner["uid"] === uid)) continue;
+        const address = { resource, namespace: metadata["namespace"] as string, name: metadata.name };
+        // An earlier deletion in this loop may have changed or collected the object.
+        const live = this.get(address)?.metadata["ownerReferences"];
+        if (!Array.isArray(live)) continue;
+        const others = live.filter((owner) => isObject(owner) && owner["uid"] !== uid);
+        if (others.length === 0) this.delete(address);
+        else this.patch(address, { metadata: { ownerReferences: others } });
       }
   }
 

@@ -22,7 +22,13 @@ export const OPERATOR: readonly Module[] = [
       "`backups/backup.ts` and `backups/backup-schedule.ts`. `invariants.ts` has the safety rules, and five folders " +
       "have the steps.",
     pure: true,
-    imports: ["operator/api/", "operator/resources/", "node/contract/saved-backup.ts", "common/text/truncate.ts"],
+    imports: [
+      "operator/api/",
+      "operator/resources/",
+      "node/contract/saved-backup.ts",
+      "node/contract/cluster-choice.ts",
+      "common/text/truncate.ts",
+    ],
     packages: [],
   },
   ...[

@@ -1,0 +1,140 @@
+import { expect, test } from "vitest";
+import type { FoundCluster } from "../../../node/contract/saved-backup.ts";
+import { CLUSTER, NOW, newCluster, runningCluster } from "../../../test/support/operator/observed.ts";
+import { ANNOTATION, LABEL } from "../../resources/labels.ts";
+import type { JobInfo, ObjectInfo, Observed } from "../observed.ts";
+import { plan } from "../plan.ts";
+import { conditionOf } from "../status/condition-list.ts";
+
+const BUCKET = { s3: { bucket: "backups" } };
+const [A, B] = ["000000000000000a", "000000000000000b"];
+
+const backup = (clusterId: string, timeMs: number, more: Partial<FoundCluster> = {}): FoundCluster => ({
+  clusterId,
+  path: `continuous/${clusterId}/`,
+  from: { index: 1, revision: 1, timeMs: timeMs - 1000 },
+  to: { index: 100, revision: 90, timeMs },
+  ancestors: [],
+  isShipping: false,
+  ...more,
+});
+
+const volumes = (clusterID: string): ObjectInfo[] =>
+  [1, 2, 3].map((serial) => ({
+    ...runningCluster({}, [1]).volumeClaims[0]!,
+    name: `data-demo-eeeee-m${serial}`,
+    controllerUid: undefined,
+    labels: { [LABEL.clusterUid]: "eeeee" },
+    annotations: {
+      [ANNOTATION.volumeRecord]: JSON.stringify({
+        ...{ namespace: "default", usedSince: 5000, clusterID, firstSerial: 1 },
+        members: { serials: [1, 2, 3], next: 4 },
+      }),
+    },
+  }));
+
+interface Situation extends Partial<Observed> {
+  readonly clusters?: readonly FoundCluster[];
+  readonly problems?: readonly string[];
+  /** The last log index on each volume. Any other volume cannot be read. */
+  readonly indexes?: readonly number[];
+  readonly choice?: string;
+}
+
+/** Plans until no Job is missing, and returns the observation and the plan at that point. */
+function search(start: Observed, { clusters = [], problems = [], indexes = [], choice, ...rest }: Situation) {
+  const annotations = choice === undefined ? {} : { [ANNOTATION.useData]: choice };
+  let observed: Observed = { ...start, ...rest, cluster: { ...start.cluster, annotations } };
+  for (;;) {
+    const next = plan(observed, NOW);
+    const action = next.actions.find((each) => each.type === "createJob");
+    if (action === undefined) return { observed, next };
+    const serial = /data-demo-eeeee-m(\d)/.exec(JSON.stringify(action.job))?.[1];
+    const index = indexes[Number(serial) - 1];
+    const result =
+      serial === undefined ? { clusters, problems } : { clusterId: A, keys: 1, lastEntry: { term: 1, index } };
+    const end =
+      serial !== undefined && index === undefined
+        ? ({ state: "failed", message: "damaged" } as const)
+        : ({ state: "succeeded", message: JSON.stringify(result) } as const);
+    const job: JobInfo = { name: action.job.metadata.name, uid: "job", foreign: false, ...end };
+    observed = { ...observed, searchJobs: [...(observed.searchJobs ?? []), job] };
+  }
+}
+
+const recover = (situation: Situation) =>
+  search(newCluster({ bootstrap: { recover: { destinations: [BUCKET] } } }), situation);
+
+const restoredFromA = { ancestors: [A], from: { index: 1, revision: 1e9, timeMs: 8000 } };
+
+test.each<[string, Situation, object]>([
+  ["nothing", {}, { source: "Empty" }],
+  ["a backup", { clusters: [backup(A, 7000)] }, { source: "Backup", path: `default/demo/continuous/${A}/` }],
+  ["a restored cluster", { clusters: [backup(A, 7000), backup(B, 9000, restoredFromA)] }, { clusterID: B }],
+  ["volumes without a backup", { leftovers: volumes(A) }, { source: "Volumes" }],
+  ["volumes and an older cluster", { leftovers: volumes(A), clusters: [backup(B, 3000)] }, { source: "Volumes" }],
+  [
+    "a majority of current volumes",
+    { leftovers: volumes(A), clusters: [backup(A, 7000)], indexes: [100, 101] },
+    { source: "Volumes" },
+  ],
+  ["chosen volumes", { leftovers: volumes(A), problems: ["denied"], choice: "volumes" }, { source: "Volumes" }],
+  [
+    "a chosen backup",
+    { leftovers: volumes(B), clusters: [backup(A, 7000)], problems: ["denied"], choice: A },
+    { source: "Backup", clusterID: A },
+  ],
+])("a cluster that finds %s records its decision before it creates anything", (_, situation, decision) => {
+  const { next } = recover(situation);
+  expect(next.status.recovery).toMatchObject(decision);
+  expect([next.actions, next.status.members]).toEqual([[], []]);
+});
+
+test.each<[string, Situation, RegExp]>([
+  ["an unreadable bucket", { problems: ["denied"] }, /Cannot tell.*denied.*remove spec.bootstrap.recover/],
+  ["volumes and an unreadable bucket", { leftovers: volumes(A), problems: ["denied"] }, /volumes for the retained/],
+  ["a cluster that began empty", { clusters: [backup(A, 7000), backup(B, 9000)] }, /began empty.*use-data=CHOICE/],
+  ["a growing backup", { clusters: [backup(A, 7000, { isShipping: true })] }, /seems to run elsewhere/],
+  ["a newer cluster", { leftovers: volumes(A), clusters: [backup(B, 9000)] }, /has a newer backup/],
+  [
+    "a majority of older volumes",
+    { leftovers: volumes(A), clusters: [backup(A, 7000)], indexes: [100, 99] },
+    /only 1 of 3.*damaged/,
+  ],
+  ["the backup of a hub's store", { clusters: [backup(A, 7000)], hubUser: "hub" }, /older than its history/],
+  ["an unknown choice", { problems: ["denied"], choice: B }, /Cannot tell/],
+])("a cluster that finds %s waits, and says why even while it searches again", (_, situation, cause) => {
+  const { observed, next } = recover(situation);
+  expect([next.status.recovery, next.actions]).toEqual([undefined, []]);
+  const stalled = conditionOf(next.status.conditions, "Stalled");
+  expect(stalled).toMatchObject({ status: "True", reason: "RecoverKnownData", message: expect.stringMatching(cause) });
+  expect(conditionOf(next.status.conditions, "Healthy")?.status).toBe("False");
+
+  const again = plan({ ...observed, cluster: { ...observed.cluster, status: next.status }, searchJobs: [] }, NOW);
+  expect(again.actions.map(({ type }) => type)).toEqual(["createJob"]);
+  expect(conditionOf(again.status.conditions, "Stalled")).toEqual(stalled);
+});
+
+test("a cluster whose status is lost before its restore searches again instead of starting empty", () => {
+  const running = runningCluster({ bootstrap: { recover: { destinations: [BUCKET] } } }, [1]);
+  const { statefulSets, pods } = running;
+  const { actions, status } = plan({ ...newCluster(running.cluster.spec), statefulSets, pods }, NOW);
+  expect(status.clusterID).toBeUndefined();
+  expect(actions.map(({ type }) => type)).toEqual(["createJob"]);
+});
+
+test.each<[string, Situation, string, string]>([
+  ["an earlier cluster's backup", { clusters: [backup(A, 7000)] }, "True EarlierBackup", "False"],
+  ["a backup that the user gave up", { clusters: [backup(A, 7000)], choice: "volumes" }, "False DataChosen", "True"],
+  ["no backup", {}, "False NoneFound", "True"],
+  ["credentials that may only write", { problems: ["denied"] }, "Unknown SearchFailed", "True"],
+])("a cluster that began empty beside %s is Ready, and reports it", (_, situation, earlier, health) => {
+  const { next } = search(runningCluster({ replicas: 1 }, [1]), { ...situation, scheduledDestinations: [BUCKET] });
+  const { status, reason, message } = conditionOf(next.status.conditions, "EarlierBackup") ?? {};
+  expect(`${status} ${reason}`).toBe(earlier);
+  expect(message?.includes(`s3://backups/${CLUSTER.namespace}/demo/continuous/${A}/`)).toBe(status === "True");
+  expect(["Ready", "Healthy"].map((type) => conditionOf(next.status.conditions, type)?.status)).toEqual([
+    "True",
+    health,
+  ]);
+});

@@ -1,0 +1,204 @@
+import { chooseCluster, hasData } from "../../../node/contract/cluster-choice.ts";
+import { readVerifiedBackup } from "../../../node/contract/saved-backup.ts";
+import type { RecoveryStatus } from "../../api/v1alpha1/cluster-status.ts";
+import { locationOf } from "../../resources/destination.ts";
+import { contentHash } from "../../resources/hash.ts";
+import { REPORT_FLAG } from "../../resources/jobs.ts";
+import { ANNOTATION } from "../../resources/labels.ts";
+import { parseVolumeClaimName } from "../../resources/names.ts";
+import type { KubernetesObject } from "../../resources/object.ts";
+import { isGoneFrom } from "../../resources/volume-record.ts";
+import { type RetainedCluster, retainedClusters } from "../identity/retained.ts";
+import { lateVolumes } from "../invariants.ts";
+import type { Observed } from "../observed.ts";
+import { conditionOf } from "../status/condition-list.ts";
+import { blocked, type Preparation, type Step, wait } from "../step.ts";
+import { majority, type View } from "../view.ts";
+import {
+  type Candidate,
+  candidateText,
+  choiceCommand,
+  findingsOf,
+  isPending,
+  nextAction,
+  placeOf,
+  type Progress,
+  progressOf,
+  readingJob,
+  type Search,
+  searchedPlaces,
+  searchesOf,
+  type SearchInput,
+  USE_VOLUMES,
+} from "./search.ts";
+
+const SEARCH_TTL_SECONDS = 60;
+/** A finished pod keeps its PVC from being deleted, so an inspection must not stay for long. */
+const INSPECTION_TTL_SECONDS = 300;
+
+const choiceOf = ({ cluster }: SearchInput): string | undefined => cluster.annotations[ANNOTATION.useData];
+
+const volumesOf = ({ leftovers }: SearchInput): RetainedCluster | undefined => retainedClusters(leftovers)[0];
+
+/** Covers everything that the decision depends on and a user can change. */
+const requestHash = (input: SearchInput): string =>
+  contentHash([input.cluster.spec.bootstrap?.recover, choiceOf(input) ?? "", volumesOf(input)?.uid ?? ""]);
+
+/** Returns whether the cluster has `bootstrap.recover`, and no member has any data yet. */
+function isOpen({ cluster: { spec, status, adoptedBy } }: SearchInput): boolean {
+  const hasStarted = (adoptedBy ?? status.bootstrapTime ?? status.renewal) !== undefined;
+  return spec.bootstrap?.recover !== undefined && !hasStarted && !status.members?.some(({ id }) => id !== undefined);
+}
+
+const isDecided = (input: SearchInput): boolean => input.cluster.status.recovery?.requestHash === requestHash(input);
+
+const searches = (input: SearchInput): readonly Search[] =>
+  searchesOf(input, input.cluster.spec.bootstrap?.recover?.destinations ?? [], {
+    watches: true,
+    ttlSeconds: SEARCH_TTL_SECONDS,
+  });
+
+/** Returns the Jobs that read the last log entry on each volume of a current member. */
+function inspections(input: SearchInput): readonly KubernetesObject[] {
+  const { record, claimNames = [] } = volumesOf(input) ?? {};
+  if (record === undefined) return [];
+  return claimNames
+    .filter((claimName) => !isGoneFrom(record, parseVolumeClaimName(claimName)?.serial ?? 0))
+    .map((claimName) => {
+      const destination = { volume: { claimName } };
+      const command = ["verify", locationOf(destination, ""), REPORT_FLAG];
+      return readingJob(input, { destination, command, ttlSeconds: INSPECTION_TTL_SECONDS });
+    });
+}
+
+/** Returns the Jobs that `planRecovery` may need. */
+export const recoveryJobs = (input: SearchInput): readonly KubernetesObject[] =>
+  isOpen(input) && !isDecided(input) ? [...searches(input).map(({ job }) => job), ...inspections(input)] : [];
+
+/**
+ * Decides between the volumes, a backup and an empty start for a cluster with `bootstrap.recover` (adr/0011).
+ *
+ * **RecoverKnownData**: the cluster starts only from data that is proven to be the newest, or that a user has chosen.
+ *
+ * @returns undefined once the status records the decision
+ */
+export function planRecovery(view: View): Preparation | undefined {
+  const { observed } = view;
+  if (!isOpen(observed) || view.leader !== undefined || view.resuming) return undefined;
+  const volumes = volumesOf(observed);
+  if (isDecided(observed)) {
+    // The volumes would be the cluster's own by now, unless it already had objects when they appeared.
+    const isLate = observed.cluster.status.recovery?.source === "Volumes" && volumes !== undefined;
+    return isLate ? { step: lateVolumes(volumes) } : undefined;
+  }
+  if (volumes !== undefined && choiceOf(observed) === USE_VOLUMES) return fromVolumes(observed, volumes);
+
+  const wanted = searches(observed);
+  const progress = wanted.map(({ job }) => progressOf(observed, job));
+  const action = nextAction(progress);
+  if (progress.some(isPending))
+    return pending(observed, progress, `Looking for backups in ${searchedPlaces(observed.cluster, wanted)}`);
+  const { candidates, problems } = findingsOf(observed, wanted);
+  const chosen = candidates.find(({ clusterId }) => clusterId === choiceOf(observed));
+  if (chosen !== undefined) return fromBackup(observed, chosen);
+  const stuck = progress.find((each) => each.type === "stuck");
+  if (stuck !== undefined) return { step: { ...wait("Searching", stuck.message), obstacle: stuck.reason }, action };
+  if (problems.length > 0)
+    return doubt(
+      observed,
+      candidates,
+      `Cannot tell which backups exist: ${problems.join(". ")}. The search is repeated`,
+    );
+  const running = candidates.find(({ isShipping }) => isShipping);
+  if (running !== undefined) {
+    const place = placeOf(running.destination, running.path);
+    const cause = `Cluster ${running.clusterId} seems to run elsewhere, because its backup in ${place} still grows`;
+    return doubt(observed, candidates, `${cause}. Stop that cluster, or give this one other destinations`);
+  }
+  return volumes === undefined ? withoutVolumes(observed, candidates) : withVolumes(observed, volumes, candidates);
+}
+
+function withoutVolumes(observed: Observed, candidates: readonly Candidate[]): Preparation {
+  const choice = chooseCluster(candidates.map((each) => ({ ...each, reachesTarget: true })));
+  if (choice.type === "unreachable")
+    return decided(observed, { source: "Empty" }, "There are no volumes and no backups, so the cluster starts empty");
+  if (choice.type === "ambiguous") {
+    const cause = `The newest cluster, ${choice.newest.clusterId}, began empty or was restored from one that did, and the older cluster ${choice.older.clusterId} has data`;
+    return doubt(observed, candidates, cause);
+  }
+  const { hubUser } = observed;
+  if (hubUser === undefined) return fromBackup(observed, choice.cluster);
+  const cause = `The hub of ConcordUser ${hubUser} would get a store that is older than its history. Stop the hub first, and restore its own backup afterwards`;
+  return doubt(observed, candidates, cause);
+}
+
+function withVolumes(observed: Observed, volumes: RetainedCluster, candidates: readonly Candidate[]): Preparation {
+  const { clusterID, usedSince = 0, members } = volumes.record ?? {};
+  // The adoption of such volumes stalls with its own advice.
+  if (clusterID === undefined) return fromVolumes(observed, volumes);
+  const own = candidates.find(({ clusterId }) => clusterId === clusterID);
+  const isNewer = ({ ancestors, to }: Candidate): boolean =>
+    ancestors.includes(clusterID) || to.timeMs > (own?.to.timeMs ?? usedSince);
+  const newer = candidates.find((each) => each !== own && hasData(each) && isNewer(each));
+  if (newer !== undefined) {
+    const cause = `The volumes are of cluster ${clusterID}, but cluster ${newer.clusterId} has a newer backup`;
+    return doubt(observed, candidates, cause);
+  }
+  if (own === undefined) return fromVolumes(observed, volumes);
+
+  const progress = inspections(observed).map((job) => progressOf(observed, job));
+  const current = progress.filter((each) => {
+    const found = each.type === "finished" ? readVerifiedBackup(each.job.message) : undefined;
+    return found?.clusterId === clusterID && found.lastEntry.index >= own.to.index;
+  });
+  // If the other volumes are no majority, every election needs the vote of one that has the backup's last entry.
+  const quorum = majority(members?.serials.length ?? progress.length);
+  if (current.length > 0 && progress.length - current.length < quorum) return fromVolumes(observed, volumes);
+  if (progress.some(isPending)) return pending(observed, progress, "Comparing the volumes with the backup");
+  const failures = progress.flatMap((each) =>
+    each.type === "stuck"
+      ? each.message
+      : each.type === "finished" && each.job.state === "failed"
+        ? each.job.message
+        : [],
+  );
+  const cause = `The volumes may be older than the backup: only ${current.length} of ${progress.length} are known to have its last write`;
+  return { ...doubt(observed, candidates, [cause, ...failures].join(". ")), action: nextAction(progress) };
+}
+
+/** Waits for Jobs. While they only repeat a search, the cause that the last one found stays in the status. */
+function pending({ cluster }: Observed, progress: readonly Progress[], message: string): Preparation {
+  const last = conditionOf(cluster.status.conditions, "Stalled");
+  const isRepeated = last?.reason === "RecoverKnownData" && last.observedGeneration === cluster.generation;
+  return { step: isRepeated ? stall(last.message) : wait("Searching", message), action: nextAction(progress) };
+}
+
+const stall = (message: string): Step => blocked("Searching", "RecoverKnownData", message, { terminal: true });
+
+/** Stalls the cluster until the cause ends or a user chooses. */
+function doubt(observed: Observed, candidates: readonly Candidate[], cause: string): Preparation {
+  // The state of a growing backup would change the message with every search.
+  const textOf = (each: Candidate): string => (each.isShipping ? `cluster ${each.clusterId}` : candidateText(each));
+  const options = [
+    ...(volumesOf(observed) === undefined ? [] : [`${USE_VOLUMES} for the retained PVCs`]),
+    ...candidates.map((each) => `${each.clusterId} for the backup of ${textOf(each)}`),
+  ];
+  const next =
+    options.length === 0
+      ? "To start empty instead, remove spec.bootstrap.recover"
+      : `To choose the data yourself, run: ${choiceCommand(observed.cluster, "CHOICE")}. CHOICE is ${options.join(", or ")}`;
+  return { step: stall(`${cause}. ${next}`) };
+}
+
+const fromVolumes = (observed: Observed, { claimNames }: RetainedCluster): Preparation =>
+  decided(observed, { source: "Volumes" }, `The cluster takes back the PVCs ${claimNames.join(", ")}`);
+
+function fromBackup(observed: Observed, candidate: Candidate): Preparation {
+  const { destination, path, clusterId: clusterID } = candidate;
+  const message = `The cluster restores the backup of ${candidateText(candidate)}`;
+  return decided(observed, { source: "Backup", clusterID, destination, path }, message);
+}
+
+const decided = (observed: Observed, decision: Omit<RecoveryStatus, "requestHash">, message: string): Preparation => ({
+  step: { ...wait("Searching", message), recovery: { ...decision, requestHash: requestHash(observed) } },
+});

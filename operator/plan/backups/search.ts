@@ -1,0 +1,136 @@
+import { mergeClusters } from "../../../node/contract/cluster-choice.ts";
+import { type FoundCluster, readFoundBackups } from "../../../node/contract/saved-backup.ts";
+import type { BackupDestination } from "../../api/v1alpha1/backup.ts";
+import { backupPodsOf } from "../../resources/backup-pod.ts";
+import { locationOf, prefixOf } from "../../resources/destination.ts";
+import { contentHash } from "../../resources/hash.ts";
+import { buildSnapshotJob, REPORT_FLAG, type SnapshotJob } from "../../resources/jobs.ts";
+import { ANNOTATION } from "../../resources/labels.ts";
+import { type ClusterName, objectUid } from "../../resources/names.ts";
+import type { KubernetesObject } from "../../resources/object.ts";
+import { ownerReference } from "../../resources/owner.ts";
+import type { CreateJobAction } from "../actions.ts";
+import type { JobInfo, Observed, Obstacle } from "../observed.ts";
+import { formatTime } from "../time.ts";
+import { obstacleText } from "./obstacle.ts";
+
+// Jobs that look for the data of earlier clusters with the same name. Kubernetes deletes a finished one after its TTL,
+// so a result that is still needed is refreshed at that interval.
+
+/** The part of the observation that determines these Jobs, so that the observer can read them by name. */
+export type SearchInput = Pick<Observed, "cluster" | "settings" | "leftovers" | "scheduledDestinations">;
+
+export interface Search {
+  readonly destination: BackupDestination;
+  readonly job: KubernetesObject;
+}
+
+/** The newest backup of a cluster. Its `path` is relative to the destination, as in `restore.path`. */
+export interface Candidate extends FoundCluster {
+  readonly destination: BackupDestination;
+}
+
+export type Progress =
+  | { readonly type: "missing"; readonly action: CreateJobAction }
+  | { readonly type: "running" }
+  /** The Job cannot start. The action repeats a creation that the API server has rejected. */
+  | { readonly type: "stuck"; readonly reason: string; readonly message: string; readonly action?: CreateJobAction }
+  | { readonly type: "finished"; readonly job: JobInfo };
+
+export interface Findings {
+  /** Newest first. */
+  readonly candidates: readonly Candidate[];
+  /** The reasons why there may be more. */
+  readonly problems: readonly string[];
+}
+
+/** The value of `concord.io/use-data` that chooses the volumes. Any other value is the cluster ID of a backup. */
+export const USE_VOLUMES = "volumes";
+
+/** Returns the folder that has all backups of clusters with this name. A volume has no such folder. */
+function folderOf({ s3 }: BackupDestination, { namespace, name }: ClusterName): string {
+  return s3 === undefined ? "" : `${[prefixOf(s3), namespace, name].filter((each) => each !== undefined).join("/")}/`;
+}
+
+/** Names a destination, or a path in it, for a message. */
+export const placeOf = (destination: BackupDestination, path: string): string =>
+  destination.volume === undefined
+    ? locationOf(destination, path)
+    : `${path === "" ? "" : `${path} on `}PVC ${destination.volume.claimName}`;
+
+export const searchedPlaces = (cluster: ClusterName, searches: readonly Search[]): string =>
+  [...new Set(searches.map(({ destination }) => placeOf(destination, folderOf(destination, cluster))))].join(", ");
+
+export const candidateText = ({ clusterId, to, destination, path }: Candidate): string =>
+  `cluster ${clusterId} up to revision ${to.revision} (${formatTime(to.timeMs)}) in ${placeOf(destination, path)}`;
+
+/** Returns the command with which a user chooses data. Flux would remove an annotation of kubectl's own field manager. */
+export const choiceCommand = ({ namespace, name }: ClusterName, choice: string): string =>
+  `kubectl -n ${namespace} annotate --overwrite --field-manager=admin concordcluster ${name} ${ANNOTATION.useData}=${choice}`;
+
+/**
+ * Builds a Job that only reads. Its name has a hash of its contents, so a change of the spec starts another one. It uses
+ * the operator's image, because the members' may be too old.
+ */
+export function readingJob(
+  { cluster, settings }: SearchInput,
+  job: Pick<SnapshotJob, "destination" | "command" | "ttlSeconds" | "backoffLimit">,
+): KubernetesObject {
+  const { defaultImage: image, assignsUserIds } = settings;
+  const contents = { ...job, image, assignsUserIds, pods: backupPodsOf(cluster.spec) };
+  const name = `${cluster.name}-find-${contentHash([contents, objectUid(cluster)]).slice(0, 8)}`;
+  return buildSnapshotJob({ ...contents, name, namespace: cluster.namespace, owner: ownerReference(cluster) });
+}
+
+export function searchesOf(
+  input: SearchInput,
+  destinations: readonly BackupDestination[],
+  { watches, ttlSeconds }: { readonly watches: boolean; readonly ttlSeconds: number },
+): readonly Search[] {
+  const { cluster } = input;
+  const distinct = new Map(destinations.map((destination) => [contentHash(destination), destination]));
+  return [...distinct.values()].map((destination) => {
+    const command = [
+      ...["list", locationOf(destination, folderOf(destination, cluster)), REPORT_FLAG],
+      ...(destination.s3 === undefined ? [`--name=${cluster.name}`] : []),
+      ...(watches ? ["--watch"] : []),
+    ];
+    return { destination, job: readingJob(input, { destination, command, ttlSeconds, backoffLimit: 1 }) };
+  });
+}
+
+export function progressOf({ searchJobs = [], rejections }: Observed, desired: KubernetesObject): Progress {
+  const { name } = desired.metadata;
+  const job = searchJobs.find((each) => each.name === name);
+  const stuck = (obstacle: Obstacle) =>
+    ({ type: "stuck", reason: obstacle.reason, message: obstacleText(`Job ${name}`, obstacle) }) as const;
+  if (job?.obstacle !== undefined) return stuck(job.obstacle);
+  if (job !== undefined) return job.state === "running" ? { type: "running" } : { type: "finished", job };
+  const action = { type: "createJob", job: desired } as const;
+  const rejection = rejections.find((each) => each.kind === "Job" && each.name === name);
+  if (rejection === undefined) return { type: "missing", action };
+  return { ...stuck({ reason: "JobRefused", message: rejection.message }), ...(rejection.retry && { action }) };
+}
+
+/** Returns the next Job to create. */
+export const nextAction = (all: readonly Progress[]): CreateJobAction | undefined =>
+  all.flatMap((each) => ("action" in each ? each.action : []))[0];
+
+export const isPending = ({ type }: Progress): boolean => type === "missing" || type === "running";
+
+/** Combines the results of the searches that have finished or cannot start. */
+export function findingsOf(observed: Observed, searches: readonly Search[]): Findings {
+  const candidates: Candidate[] = [];
+  const problems: string[] = [];
+  for (const { destination, job } of searches) {
+    const progress = progressOf(observed, job);
+    if (progress.type === "stuck") problems.push(progress.message);
+    if (progress.type !== "finished") continue;
+    const { name, state, message } = progress.job;
+    const found = state === "succeeded" ? readFoundBackups(message) : undefined;
+    const folder = folderOf(destination, observed.cluster);
+    candidates.push(...(found?.clusters ?? []).map((each) => ({ ...each, destination, path: folder + each.path })));
+    problems.push(...(found?.problems ?? [`Job ${name} ended without a result: ${message}`]));
+  }
+  return { candidates: mergeClusters(candidates), problems };
+}

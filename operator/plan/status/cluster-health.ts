@@ -1,0 +1,93 @@
+import { ANNOTATION } from "../../resources/labels.ts";
+import { isObstacleReason } from "../backups/obstacle.ts";
+import type { OperationInfo } from "../observed.ts";
+import { obstacleIn } from "../step.ts";
+import { conditionOf } from "./condition-list.ts";
+import type { ConditionInput, Conditions } from "./conditions.ts";
+import { degraded, GRACE_MS, type Health, healthy, progressing } from "./health.ts";
+import { problemText } from "./problems.ts";
+
+/** Problems of a member that neither Kubernetes nor the operator repairs. Any other ends, or stalls the cluster. */
+const LASTING_PROBLEMS: ReadonlySet<string> = new Set([
+  "ImagePullBackOff",
+  "ErrImageNeverPull",
+  "InvalidImageName",
+  "CrashLoopBackOff",
+  "OOMKilled",
+  "CreateContainerConfigError",
+  "CreateContainerError",
+  "RunContainerError",
+  "FailedCreate",
+  "FailedBinding",
+]);
+
+/** Decides whether a cluster serves and could be recovered. The first cause that applies is shown. */
+export function clusterHealth(input: ConditionInput, conditions: Conditions): Health {
+  const { Ready, Progressing, Stalled, UpdatePending } = conditions;
+  if (input.paused) return progressing(Progressing);
+  if (Stalled.status === "True") return degraded(Stalled);
+  return (
+    outage(input, conditions) ??
+    obstruction(input, conditions) ??
+    riskToData(input, conditions) ??
+    (Ready.status === "True" ? undefined : progressing(Ready)) ??
+    missingBackup(input, conditions) ??
+    healthy(UpdatePending.status === "True" ? UpdatePending : Ready)
+  );
+}
+
+function outage({ view, voters, problems }: ConditionInput, { Available, Ready }: Conditions): Health | undefined {
+  if (!["QuorumLost", "Diverged", "ClusterIDMismatch"].includes(Available.reason)) return undefined;
+  // Fewer than three voters lose their quorum during every restart.
+  const { conditions } = view.observed.cluster.status;
+  const last = conditionOf(conditions, "Healthy");
+  const isRestarting = last?.reason === "RollingUpdate" || view.observed.operations.some(isRestart);
+  if (Available.reason === "QuorumLost" && voters < 3 && isRestarting && problems.length === 0)
+    return progressing({ reason: "RollingUpdate", message: Ready.message });
+  return degraded(Ready);
+}
+
+const isRestart = ({ spec, status }: OperationInfo): boolean =>
+  spec.rollingRestart !== undefined && status.startTime !== undefined && status.completionTime === undefined;
+
+/** Returns what keeps the operator from reaching the spec. */
+function obstruction({ view, step, problems }: ConditionInput, conditions: Conditions): Health | undefined {
+  const { CertificatesReady, UpdatePending } = conditions;
+  const lasting = problems.filter(({ reason }) => LASTING_PROBLEMS.has(reason));
+  if (lasting.length > 0) return degraded({ reason: "MemberFailing", message: problemText(lasting) }, GRACE_MS);
+  if (CertificatesReady.status === "False") return degraded(CertificatesReady, GRACE_MS);
+  if (UpdatePending.reason === "InvalidMaintenanceWindow") return degraded(UpdatePending);
+  const obstacle = obstacleIn(step);
+  if (obstacle !== undefined) return degraded(obstacle, GRACE_MS);
+  if (step?.reason !== "Restoring" || view.leader !== undefined) return undefined;
+  const { restoration, cluster } = view.observed;
+  const jobs = [restoration?.job, ...(restoration?.volumes ?? []).map(({ job }) => job)];
+  if ((restoration?.fault ?? "") !== "" || jobs.some((job) => job?.state === "failed" && !job.foreign))
+    return degraded({ reason: "RestoreFailing", message: step.message }, GRACE_MS);
+  // A failed Job is replaced at once, and its successor has not proved anything yet.
+  const last = conditionOf(cluster.status.conditions, "Healthy");
+  const isRetry = last?.reason === "RestoreFailing" && last.observedGeneration === cluster.generation;
+  return isRetry ? degraded(last, GRACE_MS) : undefined;
+}
+
+/** Returns data that only a person can decide about, or a protection that is missing. */
+function riskToData({ view }: ConditionInput, conditions: Conditions): Health | undefined {
+  const { DataSetAside, RetainedData, EarlierBackup, DeletionProtected, ContinuousBackup } = conditions;
+  if (ContinuousBackup.reason === "Diverged") return degraded(ContinuousBackup);
+  if (DataSetAside.status === "True") return degraded(DataSetAside);
+  if (EarlierBackup.status === "True") return degraded(EarlierBackup);
+  const { annotations, spec } = view.observed.cluster;
+  const isChosen = (annotations[ANNOTATION.useData] ?? view.record.restore ?? spec.bootstrap?.recover) !== undefined;
+  if (RetainedData.status === "True" && !isChosen) return degraded(RetainedData);
+  return DeletionProtected.reason === "NotEnforced" ? degraded(DeletionProtected, GRACE_MS) : undefined;
+}
+
+function missingBackup({ view }: ConditionInput, { ContinuousBackup, EarlierBackup }: Conditions): Health | undefined {
+  const { reason, message } = ContinuousBackup;
+  if (isObstacleReason(reason)) return degraded(ContinuousBackup, GRACE_MS);
+  const { report, problem = "" } = view.observed.shipper ?? {};
+  if (reason === "Behind" && (report?.fault ?? problem) !== "")
+    return degraded({ reason: "BackupFailing", message }, GRACE_MS);
+  if (reason === "Behind") return degraded({ reason: "BackupBehind", message }, view.spec.progressDeadlineMs);
+  return EarlierBackup.reason === "Searching" ? progressing(EarlierBackup) : undefined;
+}
