@@ -19,6 +19,7 @@ export const PARTS: Readonly<Record<string, number>> = {
   "test/e2e/certificates.test.ts": 4,
   "test/e2e/change.test.ts": 4,
   "test/e2e/faults.test.ts": 3,
+  "test/e2e/gitops.test.ts": 3,
   "test/e2e/joining.test.ts": 2,
   "test/e2e/operator.test.ts": 2,
   "test/e2e/policies.test.ts": 2,

@@ -10,6 +10,8 @@ const IS_FULL = process.env["CONCORD_E2E_LEVEL"] === "full";
 const NEEDS = {
   faults: "CONCORD_E2E_FAULTS",
   s3: "CONCORD_E2E_S3",
+  argoCd: "CONCORD_E2E_ARGOCD",
+  flux: "CONCORD_E2E_FLUX",
   next: "CONCORD_E2E_NEXT",
   previous: "CONCORD_E2E_PREVIOUS",
   sizedVolumes: "CONCORD_E2E_SIZED_CLASS",
