@@ -88,6 +88,7 @@ test.each<[string, Situation, object]>([
   const { next } = recover(situation);
   expect(next.status.recovery).toMatchObject(decision);
   expect([next.actions, next.status.members]).toEqual([[], []]);
+  expect(next.events.filter(({ type }) => type === "Warning")).toEqual([]);
 });
 
 test.each<[string, Situation, RegExp]>([

@@ -30,7 +30,7 @@ export function clusterHealth(input: ConditionInput, conditions: Conditions): He
     outage(input, conditions) ??
     obstruction(input, conditions) ??
     riskToData(input, conditions) ??
-    (Ready.status === "True" ? undefined : progressing(Ready)) ??
+    (Ready.status === "True" ? undefined : progressing(Progressing.reason === "Searching" ? Progressing : Ready)) ??
     missingBackup(input, conditions) ??
     healthy(UpdatePending.status === "True" ? UpdatePending : Ready)
   );

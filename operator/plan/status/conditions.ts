@@ -65,7 +65,9 @@ export function planConditions(input: ConditionInput): Conditions {
     UpdatePending: pending,
     CertificatesReady: certificatesCondition(input),
     ContinuousBackup: backupCondition(view),
-    RetainedData: retainedDataCondition(view),
+    // The volumes are not left over while the cluster may still take them back.
+    RetainedData:
+      input.step?.reason === "Searching" ? condition("Unknown", "Searching", "") : retainedDataCondition(view),
     DataSetAside: setAsideCondition(view),
     EarlierBackup: planEarlierBackup(view).condition,
     DeletionProtected: protectionCondition(view.observed),
