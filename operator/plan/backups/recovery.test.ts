@@ -106,7 +106,8 @@ test.each<[string, Situation, RegExp]>([
   ["an unknown choice", { problems: ["denied"], choice: B }, /Cannot tell/],
 ])("a cluster that finds %s waits, and says why even while it searches again", (_, situation, cause) => {
   const { observed, next } = recover(situation);
-  expect([next.status.recovery, next.actions]).toEqual([undefined, []]);
+  const changes = next.actions.filter((each) => each.type !== "deleteObject" || each.kind !== "Job");
+  expect([next.status.recovery, changes]).toEqual([undefined, []]);
   const stalled = conditionOf(next.status.conditions, "Stalled");
   expect(stalled).toMatchObject({ status: "True", reason: "RecoverKnownData", message: expect.stringMatching(cause) });
   expect(conditionOf(next.status.conditions, "Healthy")?.status).toBe("False");

@@ -14,6 +14,7 @@ import type { Observed } from "../observed.ts";
 import { conditionOf } from "../status/condition-list.ts";
 import { blocked, type Preparation, type Step, wait } from "../step.ts";
 import { majority, type View } from "../view.ts";
+import { deleteJob } from "./finite.ts";
 import {
   type Candidate,
   candidateText,
@@ -86,11 +87,12 @@ export function planRecovery(view: View): Preparation | undefined {
   const { observed } = view;
   if (!isOpen(observed) || view.leader !== undefined || view.resuming) return undefined;
   const volumes = volumesOf(observed);
-  if (isDecided(observed)) {
-    // The volumes would be the cluster's own by now, unless it already had objects when they appeared.
-    const isLate = observed.cluster.status.recovery?.source === "Volumes" && volumes !== undefined;
-    return isLate ? { step: lateVolumes(volumes) } : undefined;
-  }
+  // A cluster that already has objects cannot take another identity.
+  const isLate = isDecided(observed)
+    ? observed.cluster.status.recovery?.source === "Volumes"
+    : view.members.length > 0 && choiceOf(observed) === undefined;
+  if (volumes !== undefined && isLate) return { step: lateVolumes(volumes) };
+  if (isDecided(observed)) return undefined;
   if (volumes !== undefined && choiceOf(observed) === USE_VOLUMES) return fromVolumes(observed, volumes);
 
   const wanted = searches(observed);
@@ -163,7 +165,12 @@ function withVolumes(observed: Observed, volumes: RetainedCluster, candidates: r
         : [],
   );
   const cause = `The volumes may be older than the backup: only ${current.length} of ${progress.length} are known to have its last write`;
-  return { ...doubt(observed, candidates, [cause, ...failures].join(". ")), action: nextAction(progress) };
+  // The earlier cluster's member may still have held its volume, so a failed Job is repeated at once.
+  const [failed] = progress.flatMap((each) =>
+    each.type === "finished" && each.job.state === "failed" ? each.job : [],
+  );
+  const action = nextAction(progress) ?? (failed && deleteJob(failed, "it has failed"));
+  return { ...doubt(observed, candidates, [cause, ...failures].join(". ")), action };
 }
 
 /** Waits for Jobs. While they only repeat a search, the cause that the last one found stays in the status. */
