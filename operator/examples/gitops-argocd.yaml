@@ -44,6 +44,11 @@ spec:
     repoURL: https://git.example.com/platform.git
     targetRevision: main
     path: concord/clusters
+    # CreateNamespace creates the namespace instead. If Argo CD managed that object, a sync that starts while the
+    # namespace is being deleted would leave it out, and fail until its last retry.
+    kustomize:
+      patches:
+        - patch: "{ $patch: delete, apiVersion: v1, kind: Namespace, metadata: { name: databases } }"
   destination:
     server: https://kubernetes.default.svc
     namespace: databases

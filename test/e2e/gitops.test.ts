@@ -77,7 +77,7 @@ async function deletedApplication(tool: Tool, git: GitServer, client: CommandPod
     /commonAnnotations:\n([^]*)/.exec(readFileSync(join(git.root, CLUSTERS_PATH, "kustomization.yaml"), "utf8"))?.[1] ??
     "";
   rewrite(git, "kustomization.yaml", (text) => text.replace(/commonAnnotations:[^]*/, ""));
-  rewrite(git, "namespace.yaml", (text) => `${text}${annotations.replaceAll(/^ {2}/gm, "    ")}`);
+  rewrite(git, "namespace.yaml", (text) => `${text}  annotations:\n${annotations.replaceAll(/^ {2}/gm, "    ")}`);
   rewrite(git, "demo.yaml", (text) => text.replace("deletionProtection: true", "deletionProtection: false"));
   await git.commit("platform.git");
   await tool.sync();
