@@ -212,7 +212,10 @@ export class AccessReconciler {
       );
     for (const [user, partial] of begun) {
       const result = "type" in partial ? partial : await this.#reconcileUser(open, partial, pass).catch(failed);
-      results.push(await this.#reportUser(user, result, open.signal));
+      const reported = await this.#reportUser(user, result, open.signal);
+      // A deleted user can stay in the cache longer than its Secret. The token that it gets then must not be kept.
+      if (reported !== result) pass.users.set(userName(user), { uid: user.uid });
+      results.push(reported);
     }
     return results;
   }

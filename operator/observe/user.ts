@@ -3,7 +3,7 @@ import { type AccessClient, ConcordError, type Permission, type UserInfo } from 
 import { permittedKeys } from "../../node/client/permitted-keys.ts";
 import { prefixRange } from "../../node/client/store/prefix-range.ts";
 import type { KeptToken } from "../api/v1alpha1/records.ts";
-import type { UserPermission } from "../api/v1alpha1/user.ts";
+import { USER_KIND, type UserPermission } from "../api/v1alpha1/user.ts";
 import type { AuthSettings } from "../plan/observed.ts";
 import type { ObservedUser, UserState, UserSecretInfo } from "../plan/user.ts";
 import { ANNOTATION, LABEL } from "../resources/labels.ts";
@@ -88,11 +88,17 @@ export const withSecrets = (
 ): UserSnapshot => ({
   ...seen,
   secretObject: own,
-  secret: own && secretInfo(open, seen.user, own),
+  secret: own === undefined || isOfFormerUser(own, seen.user) ? undefined : secretInfo(open, seen.user, own),
   inheritedTokens,
   hasInheritedTokens: inheritedTokens !== undefined,
   ...providedToken(seen.user, provided, own && tokensIn(own)?.token),
 });
+
+/** A Secret of an earlier ConcordUser with this name counts as missing, because Kubernetes is about to delete it. */
+function isOfFormerUser(secret: SecretObject, user: UserState): boolean {
+  const owner = controllerOf(secret);
+  return owner?.kind === USER_KIND && owner.name === user.name && owner.uid !== user.uid;
+}
 
 function providedToken(
   { spec }: UserState,

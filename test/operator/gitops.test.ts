@@ -15,10 +15,10 @@ const BUCKET = { s3: { bucket: "backups" } };
 const RECOVER = { replicas: 1, bootstrap: { recover: { destinations: [BUCKET] } } };
 const clusterRef = { name: "demo" };
 
-async function open(members?: typeof RealMembers) {
+async function open(members?: typeof RealMembers, failpoint: (name: string) => void = () => undefined) {
   const fake = await FakeCluster.open(members && { members });
   onTestFinished(() => fake.close());
-  fake.startOperator({ secretAgeMsMax: 0, memberClients: { port: fake.members.port, freshMs: 0 } });
+  fake.startOperator({ secretAgeMsMax: 0, memberClients: { port: fake.members.port, freshMs: 0 }, failpoint });
   const { storage } = fake.server;
   const names = (resource: string) => storage.list(resource, "default").map(({ metadata }) => metadata.name);
   const healthOf = (resource: string, name: string) => {
@@ -87,6 +87,29 @@ test("clients keep their CA and tokens when an Application is deleted and synced
   fake.delete("/secrets", "web-concord");
   annotate(USERS, "web", { nudge: "1" });
   await expect.poll(() => whoHas(web, ca)).toBe("CONCORD_TOKEN_INVALID");
+});
+
+test("a token that is issued while its user is deleted is not kept, and its Secret blocks no new user", async () => {
+  let isDeleting = false;
+  const { fake, createUser, token, kept, whoHas, annotate } = await open(RealMembers, (name) => {
+    if (name !== "before:writeUserSecret" || !isDeleting) return;
+    isDeleting = false;
+    fake.delete(USERS, "web");
+  });
+  fake.createCluster("demo", ADOPT);
+  await createUser("web");
+  const [first, ca] = [token(), fake.secretValue("web-concord", "ca.crt")];
+  await expect.poll(kept).toContain(first);
+
+  isDeleting = true;
+  fake.delete("/secrets", "web-concord");
+  annotate(USERS, "web", { nudge: "1" });
+  await expect.poll(kept).toContain("deletedAt");
+  const orphan = token();
+  expect([orphan, kept()]).toEqual([expect.stringMatching(/^cnc_/), expect.stringContaining(first)]);
+
+  await createUser("web");
+  expect([await whoHas(token(), ca), await whoHas(orphan, ca)]).toEqual(["web", "CONCORD_TOKEN_INVALID"]);
 });
 
 test("kept credentials end with the volumes, and never reach a cluster that starts empty", async () => {
