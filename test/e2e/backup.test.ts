@@ -8,7 +8,7 @@ import { CommandPod } from "./support/command-pod.ts";
 import { apply, get, kubectl, list, pollFor } from "./support/kubectl.ts";
 import { inject, numberOf } from "./support/faults.ts";
 import { startPrivateStore } from "./support/private-store.ts";
-import { scenario, Stage } from "./support/scenario.ts";
+import { scenario, Stage, underLoad } from "./support/scenario.ts";
 
 /** These scenarios back up one cluster, and bootstrap other clusters from its backups. */
 const NAMESPACE = "concord-e2e-backup";
@@ -87,7 +87,7 @@ async function restored(name: string, restore: object, key: string): Promise<str
 }
 
 scenario("a backup on a volume restores into a new cluster", {}, async () => {
-  const figures = await stage.underLoad(cluster, async () => {
+  const figures = await underLoad(cluster, async () => {
     await commands.run("put", "before", "the backup");
     await apply(object("ConcordBackup", "to-volume", { destination: volume }));
     expect(await backupEnds("to-volume")).toMatchObject({ status: "True" });
@@ -114,7 +114,7 @@ scenario("an in-place point-in-time restore undoes a mistake", { needs: "s3" }, 
   // The same Secret and Service work once the new endpoints have propagated.
   const value = await pollFor("the cluster at its old address", 30_000, () => commands.run("get", "precious"));
   expect(value.trim()).toBe("still here");
-  return stage.underLoad(cluster, (load) => load.writes(200));
+  return underLoad(cluster, (load) => load.writes(200));
 });
 
 scenario("deleting a backup deletes its data in the bucket", { needs: "s3" }, async () => {
@@ -415,7 +415,7 @@ scenario(
     });
     const nowhere = s3("s3", "http://127.0.0.1:9");
     await apply(object("ConcordBackup", "unreachable", { destination: nowhere, backoffLimit: 0, timeoutSeconds: 30 }));
-    const figures = await stage.underLoad(cluster, () => backupEnds("unreachable"));
+    const figures = await underLoad(cluster, () => backupEnds("unreachable"));
     expect(await succeededOf("unreachable")).toMatchObject({ status: "False" });
     expect((await cluster.condition("Ready"))?.status).toBe("True");
     return figures;
@@ -437,7 +437,7 @@ scenario("a backup whose Job keeps dying is retried and then fails", { level: "f
 });
 
 scenario("a backup survives a leader change and a killed Job", { level: "full" }, async () => {
-  return stage.underLoad(cluster, async () => {
+  return underLoad(cluster, async () => {
     await apply(object("ConcordBackup", "restless", { destination: volume }));
     const selector = "batch.kubernetes.io/job-name=restless";
     const pod = await pollFor("the pod of its Job", 60_000, async () => (await list(NAMESPACE, "pods", selector))[0]);
@@ -468,7 +468,7 @@ scenario("a cluster that lost its quorum recovers from a backup", { level: "full
   await cluster.waitReady();
   const value = await pollFor("the cluster at its old address", 30_000, () => commands.run("get", "saved"));
   expect(value.trim()).toBe("v");
-  return stage.underLoad(cluster, (load) => load.writes(200));
+  return underLoad(cluster, (load) => load.writes(200));
 });
 
 scenario("a schedule prunes backups according to its retention", {}, async () => {

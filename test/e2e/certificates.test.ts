@@ -4,8 +4,8 @@ import { loadAll } from "js-yaml";
 import { expect } from "vitest";
 import { BACKDATE_MS, issueCertificate } from "../../common/certificates/pki.ts";
 import { renewCa } from "../../operator/tls/ca.ts";
-import { apply, get, kubectl, type KubeObject, list, pollFor } from "./support/kubectl.ts";
-import { scenario, Stage } from "./support/scenario.ts";
+import { apply, get, kubectl, type KubeObject, list, pollFor, secretText } from "./support/kubectl.ts";
+import { scenario, Stage, underLoad } from "./support/scenario.ts";
 
 /** These scenarios change the certificates of one cluster under load. */
 const stage = new Stage("concord-e2e-tls", async () => {
@@ -19,8 +19,7 @@ const REFRESH_MS = 240_000;
 const dataOf = async (secret: string): Promise<Readonly<Record<string, string>>> =>
   (await get<KubeObject & { readonly data?: Record<string, string> }>(stage.namespace, "secret", secret))?.data ?? {};
 
-const text = async (secret: string, key: string): Promise<string> =>
-  Buffer.from((await dataOf(secret))[key] ?? "", "base64").toString();
+const text = (secret: string, key: string): Promise<string> => secretText(stage.namespace, secret, key);
 
 /** Reads a field of a member's certificate from inside a pod, because pod addresses may be unreachable from outside. */
 async function served(address: string, field: "subjectaltname" | "fingerprint256"): Promise<string> {
@@ -31,7 +30,7 @@ async function served(address: string, field: "subjectaltname" | "fingerprint256
 }
 
 scenario("members serve a new subject alternative name without a restart", {}, async () => {
-  const figures = await stage.underLoad(cluster, async () => {
+  const figures = await underLoad(cluster, async () => {
     await cluster.patch({ tls: { client: { extraSubjectAltNames: ["kv.e2e.example"] } } });
     const address = (await cluster.pods())[0]?.status.podIP ?? "";
     const isServed = async () => (await served(address, "subjectaltname")).includes("DNS:kv.e2e.example");
@@ -45,7 +44,7 @@ scenario("rotating the CAs fails no request", {}, async () => {
   const keys = () => Promise.all(["client", "peer"].map(async (side) => (await dataOf(`demo-${side}-ca`))["tls.key"]));
   const before = await keys();
   // The overlap gives this test's clients time to reload their Secret.
-  const figures = await stage.underLoad(cluster, () =>
+  const figures = await underLoad(cluster, () =>
     cluster.order("rotate", { rotateCA: { overlapSeconds: 5 } }, 3 * REFRESH_MS),
   );
   const after = await keys();
@@ -135,7 +134,7 @@ scenario("certificates are reissued with a shorter lifetime, and renewed under c
   const leaves = members.flatMap((name) => ["server.crt", "peer.crt"].map((key) => [`${name}-tls`, key] as const));
   const read = () => Promise.all(leaves.map(async ([secret, key]) => new X509Certificate(await text(secret, key))));
   const lastsAnHour = ({ validToDate }: X509Certificate) => validToDate.getTime() <= Date.now() + 3_600_000;
-  const figures = await stage.underLoad(cluster, async () => {
+  const figures = await underLoad(cluster, async () => {
     await lifetimes(3600, 1800);
     await pollFor("certificates of one hour", 60_000, async () => {
       const client = new X509Certificate(await text("demo-client-tls", "tls.crt"));
@@ -177,12 +176,12 @@ scenario(
     });
     await stage.installOperator();
     await cluster.waitReady(300_000);
-    return stage.underLoad(cluster, (next) => next.writes(200));
+    return underLoad(cluster, (next) => next.writes(200));
   },
 );
 
 scenario("a cluster switches to requiring client certificates", { level: "full" }, async () => {
-  const figures = await stage.underLoad(cluster, async () => {
+  const figures = await underLoad(cluster, async () => {
     for (const clientAuthentication of ["Optional", "Required"]) {
       const before = await cluster.incarnations();
       await cluster.patch({ tls: { client: { clientAuthentication } } });

@@ -1,7 +1,7 @@
 import { expect } from "vitest";
 import { annotated } from "./support/cluster.ts";
 import { apply, kubectl, list, pollFor } from "./support/kubectl.ts";
-import { scenario, Stage } from "./support/scenario.ts";
+import { scenario, Stage, underLoad } from "./support/scenario.ts";
 
 /** These scenarios change the size and pod template of one running cluster. Most run under load. */
 const stage = new Stage("concord-e2e-change", async () => {
@@ -15,7 +15,7 @@ const scale = (replicas: number) =>
 
 scenario("kubectl scale goes from 3 to 5 to 3 members without restarts", {}, async () => {
   const before = await cluster.incarnations();
-  const figures = await stage.underLoad(cluster, async () => {
+  const figures = await underLoad(cluster, async () => {
     await scale(5);
     await cluster.waitReady(300_000);
     expect((await cluster.status()).members).toHaveLength(5);
@@ -28,7 +28,7 @@ scenario("kubectl scale goes from 3 to 5 to 3 members without restarts", {}, asy
 });
 
 scenario("a cluster scales through 1, 3, 5, 3 and 1 members", { level: "full" }, () =>
-  stage.underLoad(cluster, async () => {
+  underLoad(cluster, async () => {
     for (const replicas of [1, 3, 5, 3, 1, 3]) {
       await scale(replicas);
       await cluster.waitReady(300_000);
@@ -38,7 +38,7 @@ scenario("a cluster scales through 1, 3, 5, 3 and 1 members", { level: "full" },
 );
 
 scenario("a scale-up can be reverted before the new member is promoted", { level: "full" }, () =>
-  stage.underLoad(cluster, async () => {
+  underLoad(cluster, async () => {
     await scale(5);
     await pollFor("two more members to be made", 60_000, async () => (await cluster.status()).members?.length === 5);
     await scale(3);
@@ -64,7 +64,7 @@ scenario("a changed setting restarts the members one by one, the leader last", {
   const leader = await cluster.leaderPod();
   const before = await cluster.incarnations();
   const order: string[] = [];
-  const figures = await stage.underLoad(cluster, async () => {
+  const figures = await underLoad(cluster, async () => {
     await cluster.patch({ config: { snapshotEntries: 5000 } });
     await pollFor("all members to be restarted", 240_000, async () => {
       for (const pod of await cluster.restartedSince(before)) if (!order.includes(pod)) order.push(pod);
@@ -80,7 +80,7 @@ scenario("reloadable settings and annotations restart nothing", {}, async () => 
   const before = await cluster.incarnations();
   const args = ["annotate", `concordcluster/${cluster.name}`, "example.com/note=1", "--overwrite"];
   await kubectl("-n", stage.namespace, ...args);
-  const figures = await stage.underLoad(cluster, async () => {
+  const figures = await underLoad(cluster, async () => {
     await cluster.patch({ config: { logLevel: "debug" } });
     await cluster.waitReady(240_000);
   });
@@ -93,7 +93,7 @@ scenario("reloadable settings and annotations restart nothing", {}, async () => 
 
 scenario("a rollout stops at the first crashing member, and can be reverted", {}, async () => {
   const before = await cluster.incarnations();
-  return stage.underLoad(cluster, async () => {
+  return underLoad(cluster, async () => {
     await cluster.patch({ config: { extra: [{ name: "no-such-flag", value: "1" }] } });
     await pollFor("the first member to fail", 120_000, async () => {
       const pods = await cluster.pods();
@@ -109,7 +109,7 @@ scenario("a rollout stops at the first crashing member, and can be reverted", {}
 
 scenario("a second edit during a rollout is applied", { level: "full" }, async () => {
   const before = await cluster.incarnations();
-  return stage.underLoad(cluster, async () => {
+  return underLoad(cluster, async () => {
     await cluster.patch(annotated("first"));
     await pollFor("the first restart", 120_000, async () => (await cluster.restartedSince(before)).length > 0);
     await cluster.patch(annotated("second"));
@@ -122,7 +122,7 @@ scenario("a second edit during a rollout is applied", { level: "full" }, async (
 
 scenario("an upgrade to a missing image can be reverted", { level: "full" }, async () => {
   const before = await cluster.incarnations();
-  return stage.underLoad(cluster, async (load) => {
+  return underLoad(cluster, async (load) => {
     await cluster.patch({ image: { tag: "no-such-tag" } });
     await pollFor("the first member to miss its image", 120_000, async () => {
       const pods = await list(stage.namespace, "pods", "concord.io/cluster=demo");
@@ -164,7 +164,7 @@ scenario("a webhook that rewrites the image causes no restart loop", { level: "f
     await cluster.waitReady();
     const after = await cluster.incarnations();
     expect(JSON.stringify(await cluster.pods())).toContain('"image":"docker.io/library/');
-    return await stage.underLoad(cluster, async (load) => {
+    return await underLoad(cluster, async (load) => {
       await load.writes(500);
       expect(await cluster.restartedSince(after)).toEqual([]);
     });
@@ -175,7 +175,7 @@ scenario("a webhook that rewrites the image causes no restart loop", { level: "f
 
 scenario("the restart annotation restarts the members", { level: "full" }, async () => {
   const before = await cluster.incarnations();
-  return stage.underLoad(cluster, async () => {
+  return underLoad(cluster, async () => {
     const restart = ["annotate", `concordcluster/${cluster.name}`, "concord.io/restarted-at=now", "--overwrite"];
     await kubectl("-n", stage.namespace, ...restart);
     await pollFor("all to restart", 240_000, async () => (await cluster.restartedSince(before)).length === 3);
@@ -201,7 +201,7 @@ scenario("a supervised update leaves the leader's restart to the user", { level:
 scenario("members of two versions accept writes together", { level: "full", needs: "next" }, async () => {
   const tag = process.env["CONCORD_E2E_NEXT"]?.split(":").at(-1);
   const before = await cluster.incarnations();
-  return stage.underLoad(cluster, async (load) => {
+  return underLoad(cluster, async (load) => {
     await cluster.patch({ updateStrategy: { type: "Supervised" }, image: { tag } });
     await cluster.conditionBecomes("UpdatePending", "True", "Supervised");
     expect(await cluster.restartedSince(before)).toHaveLength(2);
@@ -231,7 +231,7 @@ scenario("a maintenance window defers a rollout", { level: "full" }, async () =>
 
 scenario("a cluster keeps its id through hibernation", {}, async () => {
   const before = await cluster.status();
-  const figures = await stage.underLoad(cluster, async (load) => {
+  const figures = await underLoad(cluster, async (load) => {
     await load.writes(200);
     await scale(0);
     await cluster.waitReady();
@@ -248,7 +248,7 @@ scenario("a cluster keeps its id through hibernation", {}, async () => {
 scenario("operations transfer leadership, restart and replace members, compact, and compare data", {}, async () => {
   const leader = await cluster.leaderPod();
   const replaced = (await cluster.follower()).name;
-  return stage.underLoad(cluster, async () => {
+  return underLoad(cluster, async () => {
     await cluster.order("transfer", { transferLeader: {} });
     expect(await cluster.leaderPod()).not.toBe(leader);
     await cluster.order("replace", { replaceMember: { name: replaced } });
@@ -267,7 +267,7 @@ for (const replicas of [3, 1]) {
     await moved.create({ replicas, storage: { size: "256Mi" }, scheduling: { antiAffinity: "Required" } });
     await moved.waitReady();
     const { clusterID } = await moved.status();
-    const figures = await stage.underLoad(moved, async () => {
+    const figures = await underLoad(moved, async () => {
       await moved.patch({ storage: { storageClassName: "fats" } });
       const { message } = await moved.conditionBecomes("Ready", "False", "ProvisioningFailed", 30_000);
       expect(message).toContain('"fats" not found');

@@ -1,7 +1,7 @@
 import { expect } from "vitest";
 import { CommandPod } from "./support/command-pod.ts";
 import { apply, get, kubectl, list, pollFor } from "./support/kubectl.ts";
-import { scenario, Stage } from "./support/scenario.ts";
+import { scenario, Stage, underLoad } from "./support/scenario.ts";
 
 const stage = new Stage("concord-e2e-create");
 
@@ -14,7 +14,7 @@ scenario(
     await cluster.waitReady();
     const { members } = await cluster.status();
     expect(members?.map(({ role }) => role).sort()).toEqual(["Follower", "Follower", "Leader"]);
-    return stage.underLoad(cluster, (load) => load.writes(200));
+    return underLoad(cluster, (load) => load.writes(200));
   },
 );
 
@@ -60,7 +60,7 @@ scenario("a cluster starts with five members", { level: "full" }, async () => {
   const cluster = stage.cluster("five");
   await cluster.create({ replicas: 5 });
   await cluster.waitReady();
-  const figures = await stage.underLoad(cluster, (load) => load.writes(200));
+  const figures = await underLoad(cluster, (load) => load.writes(200));
   await kubectl("-n", stage.namespace, "delete", "concordcluster", cluster.name);
   return figures;
 });

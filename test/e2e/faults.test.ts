@@ -5,7 +5,7 @@ import { kubectl, list, pollFor } from "./support/kubectl.ts";
 import { inject, numberOf } from "./support/faults.ts";
 import type { Load } from "./support/load.ts";
 import { OPERATOR_NAMESPACE } from "./support/operator.ts";
-import { type Figures, scenario, Stage } from "./support/scenario.ts";
+import { type Figures, scenario, Stage, underLoad } from "./support/scenario.ts";
 
 /** These scenarios break pods, volumes and nodes of one cluster under load. */
 const stage = new Stage("concord-e2e-faults", async () => {
@@ -36,7 +36,7 @@ async function isReplaced(before: Awaited<ReturnType<TestCluster["status"]>>, id
 
 scenario("no write is lost when the leader's pod is killed", {}, async () => {
   const leader = await cluster.leaderPod();
-  return stage.underLoad(cluster, async (load) => {
+  return underLoad(cluster, async (load) => {
     await load.writes(200);
     await kill(leader);
     await load.writes(500);
@@ -45,7 +45,7 @@ scenario("no write is lost when the leader's pod is killed", {}, async () => {
 });
 
 scenario("no write is lost when a follower's pod is killed", { level: "full" }, () =>
-  stage.underLoad(cluster, async (load) => {
+  underLoad(cluster, async (load) => {
     await kill(`${(await cluster.follower()).name}-0`);
     await load.writes(500);
     await cluster.waitReady();
@@ -53,7 +53,7 @@ scenario("no write is lost when a follower's pod is killed", { level: "full" }, 
 );
 
 scenario("a cluster recovers by itself when a majority is killed and returns", {}, () =>
-  stage.underLoad(cluster, async (load) => {
+  underLoad(cluster, async (load) => {
     const [first = "", second = ""] = (await cluster.pods()).map(({ metadata }) => metadata.name);
     await kill(first, second);
     await load.writes(200);
@@ -63,7 +63,7 @@ scenario("a cluster recovers by itself when a majority is killed and returns", {
 );
 
 scenario("a cluster recovers when all pods are killed at once", { level: "full" }, () =>
-  stage.underLoad(cluster, async (load) => {
+  underLoad(cluster, async (load) => {
     await kill(...(await cluster.pods()).map(({ metadata }) => metadata.name));
     await load.writes(200);
     await cluster.waitReady();
@@ -77,7 +77,7 @@ scenario("a member whose volume is wiped is replaced", {}, async () => {
   const wipe =
     "require('node:fs').readdirSync('/var/lib/concord').forEach((name)=>" +
     "require('node:fs').rmSync('/var/lib/concord/'+name,{recursive:true,force:true}))";
-  return stage.underLoad(cluster, async () => {
+  return underLoad(cluster, async () => {
     await kubectl("-n", stage.namespace, "exec", pod, "--", "node", "-e", wipe);
     await kill(pod);
     await isReplaced(before, victim.id);
@@ -87,7 +87,7 @@ scenario("a member whose volume is wiped is replaced", {}, async () => {
 scenario("a member whose volume claim is deleted is replaced", { level: "full" }, async () => {
   const before = await cluster.status();
   const victim = await cluster.follower();
-  return stage.underLoad(cluster, async () => {
+  return underLoad(cluster, async () => {
     await kubectl("-n", stage.namespace, "delete", "pvc", victim.volumeClaimName, "--wait=false");
     await isReplaced(before, victim.id);
   });
@@ -99,7 +99,7 @@ scenario("a member that crashes on a damaged log is replaced", { level: "full" }
   const pod = `${victim.name}-0`;
   const damage = `const fs=require("node:fs");const d="/var/lib/concord/log/";
     for(const f of fs.readdirSync(d))if(fs.statSync(d+f).size>4096)fs.writeFileSync(d+f,Buffer.alloc(4096,7),{flag:"r+"})`;
-  return stage.underLoad(cluster, async () => {
+  return underLoad(cluster, async () => {
     await kubectl("-n", stage.namespace, "exec", pod, "--", "node", "-e", damage);
     await kill(pod);
     await isReplaced(before, victim.id);
@@ -110,7 +110,7 @@ scenario("a member that crashes on a damaged log is replaced", { level: "full" }
 async function withoutClientsOn(node: string, work: (load: Load) => Promise<unknown>): Promise<Figures> {
   await kubectl("cordon", node);
   try {
-    return await stage.underLoad(cluster, async (load) => {
+    return await underLoad(cluster, async (load) => {
       await kubectl("uncordon", node);
       await work(load);
       await cluster.waitReady(300_000);
@@ -166,7 +166,7 @@ const drain = (node: string, name: string): Promise<string> =>
   );
 
 scenario("nodes can be drained one by one", { level: "full", needs: "faults" }, () =>
-  stage.underLoad(cluster, async (load) => {
+  underLoad(cluster, async (load) => {
     const nodes = await list("default", "nodes");
     const [loaded] = await list(stage.namespace, "pods", "app.kubernetes.io/name=concord-e2e");
     const busy = (loaded?.spec as { nodeName?: string } | undefined)?.nodeName;
@@ -217,7 +217,7 @@ scenario("a cluster tolerates a member that stalls repeatedly", { level: "full",
 });
 
 scenario("a cluster survives an outage of its members' DNS names", { level: "full" }, () =>
-  stage.underLoad(cluster, async (load) => {
+  underLoad(cluster, async (load) => {
     // The operator would otherwise restore them immediately.
     await cluster.patch({ paused: true });
     await kubectl("-n", stage.namespace, "delete", "service", `${cluster.name}-peers`);
@@ -245,7 +245,7 @@ scenario("a cluster tolerates hours of clock skew between members", { level: "fu
   await cluster.waitReady(300_000);
   const clock = await kubectl("-n", stage.namespace, "exec", first, "--", "node", "-p", "Date.now()");
   expect(Number(clock) - Date.now()).toBeGreaterThan(4 * 3_600_000);
-  const figures = await stage.underLoad(cluster, async (load) => {
+  const figures = await underLoad(cluster, async (load) => {
     const startedAt = performance.now();
     await commands.run("put", "short", "v", "--ttl", "30");
     for (const { name } of (await cluster.status()).members ?? []) {
@@ -292,7 +292,7 @@ scenario("a lost quorum is recovered from a survivor, and a wrong confirmation i
   const after = await cluster.status();
   expect(after.clusterID).not.toBe(before.clusterID);
   expect(after.members).toHaveLength(3);
-  return stage.underLoad(cluster, (next) => next.writes(200));
+  return underLoad(cluster, (next) => next.writes(200));
 });
 
 scenario("a member whose node never returns is replaced", { needs: "faults" }, async () => {

@@ -6,7 +6,7 @@ import { CommandPod } from "./support/command-pod.ts";
 import { apply, kubectl, list, pollFor } from "./support/kubectl.ts";
 import { inject, numberOf } from "./support/faults.ts";
 import type { Load } from "./support/load.ts";
-import { type Figures, scenario, Stage } from "./support/scenario.ts";
+import { type Figures, scenario, Stage, underLoad } from "./support/scenario.ts";
 
 /**
  * These scenarios measure a platform engineer's first day, with one client that writes ten times a second and never
@@ -34,11 +34,7 @@ async function timed(work: () => Promise<unknown>): Promise<number> {
 
 const underOneClient = async (work: (load: Load) => Promise<unknown>): Promise<Figures> => {
   let tookMs = 0;
-  const figures = await stage.underLoad(
-    cluster,
-    async (load) => void (tookMs = await timed(() => work(load))),
-    ONE_CLIENT,
-  );
+  const figures = await underLoad(cluster, async (load) => void (tookMs = await timed(() => work(load))), ONE_CLIENT);
   return { ...figures, tookMs };
 };
 

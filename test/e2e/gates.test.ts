@@ -3,7 +3,7 @@ import { annotated } from "./support/cluster.ts";
 import { kubectl, pollFor } from "./support/kubectl.ts";
 import { inject } from "./support/faults.ts";
 import type { Load } from "./support/load.ts";
-import { type Figures, scenario, Stage } from "./support/scenario.ts";
+import { type Figures, scenario, Stage, underLoad } from "./support/scenario.ts";
 
 /** The operator defers or rejects these changes, so that they never cost the quorum, the leader or data. */
 const stage = new Stage("concord-e2e-gates", async () => {
@@ -19,7 +19,7 @@ async function withoutFollower(work: (member: string, load: Load) => Promise<voi
   const { name: member } = await cluster.follower();
   const pod = (await cluster.pods()).find(({ metadata }) => metadata.name === `${member}-0`);
   const node = pod?.spec.nodeName ?? "";
-  return stage.underLoad(cluster, async (load) => {
+  return underLoad(cluster, async (load) => {
     await kubectl("cordon", node);
     try {
       await kubectl("-n", stage.namespace, "delete", "pod", `${member}-0`, "--wait=false");
@@ -65,7 +65,7 @@ scenario("scaling down keeps the leader, whichever member it is", { level: "full
   await cluster.waitReady(300_000);
   const newest = (await names()).at(-1) ?? "";
   await cluster.order("to-the-newest", { transferLeader: { to: newest } });
-  const figures = await stage.underLoad(cluster, async () => {
+  const figures = await underLoad(cluster, async () => {
     await cluster.patch({ replicas: 3 });
     await cluster.waitReady(300_000);
   });
@@ -82,7 +82,7 @@ scenario("the operator stops acting on a cluster whose id does not match", { lev
     return kubectl("-n", stage.namespace, ...args);
   };
   const before = await cluster.incarnations();
-  return stage.underLoad(cluster, async (load) => {
+  return underLoad(cluster, async (load) => {
     await record("00000000000000cc");
     await cluster.conditionBecomes("Available", "False", "ClusterIDMismatch");
     await cluster.patch(annotated("while it is frozen"));
@@ -101,7 +101,7 @@ scenario(
     const repository = stage.image.replace(/:[^:/]*$/, "");
     const versions = ["1.4.2", "1.4.3", "1.5.0"];
     for (const version of versions) await inject("image", `${repository}:${version}`, ".");
-    return stage.underLoad(cluster, async (load) => {
+    return underLoad(cluster, async (load) => {
       for (const tag of versions) {
         await cluster.patch({ image: { tag } });
         await cluster.waitReady(300_000);

@@ -1,71 +1,41 @@
 import { randomBytes } from "node:crypto";
-import { appendFileSync, cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { loadAll } from "js-yaml";
 import { expect } from "vitest";
+import { createCa } from "../../common/certificates/pki.ts";
 import { ROOT } from "../compat/released/checkout.ts";
-import { TestCluster } from "./support/cluster.ts";
-import { CommandPod } from "./support/command-pod.ts";
+import { argoCd } from "./support/argo-cd.ts";
+import { flux } from "./support/flux.ts";
 import { type GitServer, serveGit } from "./support/git-server.ts";
-import { argoCd, CLUSTERS_PATH, flux, NAMESPACE, plainKubectl, type Tool } from "./support/gitops-tools.ts";
-import { apply, get, type KubeObject, kubectl, pollFor, run } from "./support/kubectl.ts";
-import { imageUnderTest, installOperator } from "./support/operator.ts";
+import {
+  append,
+  CLUSTERS_PATH,
+  commitClusters,
+  currentOperator,
+  type GitOpsTool,
+  NAMESPACE,
+  plainKubectl,
+  rewrite,
+  type Tool,
+} from "./support/gitops.ts";
+import { get, type KubeObject, kubectl, pollFor, run } from "./support/kubectl.ts";
+import { installOperator } from "./support/operator.ts";
+import {
+  BACKUP_LAG_MS,
+  cluster,
+  credentials,
+  deleteNamespaces,
+  lostWrites,
+  startClient,
+  timed,
+  type Writes,
+  writeUntil,
+} from "./support/orders.ts";
 import { type Figures, scenario } from "./support/scenario.ts";
 
-const [endpoint = "", accessKey = "", secretKey = "", bucket = ""] = (process.env["CONCORD_E2E_S3"] ?? "").split(" ");
-const CLIENTS = "concord-e2e-gitops";
-const cluster = new TestCluster(NAMESPACE, "demo");
-
-function rewrite(git: GitServer, file: string, change: (text: string) => string): void {
-  const path = join(git.root, CLUSTERS_PATH, file);
-  writeFileSync(path, change(readFileSync(path, "utf8")));
-}
-
-/** Commits the shipped folder, with the test's bucket and its credentials. */
-async function commitExample(git: GitServer): Promise<void> {
-  const folder = join(git.root, CLUSTERS_PATH);
-  cpSync(join(ROOT, "operator/gitops/clusters"), folder, { recursive: true });
-  const place = `$1bucket: ${bucket}\n$1prefix: e2e-${randomBytes(4).toString("hex")}\n$1endpoint: ${endpoint}\n`;
-  rewrite(git, "demo.yaml", (text) => text.replaceAll(/( +)bucket: my-backups\n +region: .*\n/g, place));
-  const stringData = { AWS_ACCESS_KEY_ID: accessKey, AWS_SECRET_ACCESS_KEY: secretKey };
-  const secret = { apiVersion: "v1", kind: "Secret", metadata: { name: "backup-credentials" }, stringData };
-  appendFileSync(join(folder, "demo.yaml"), `---\n${JSON.stringify(secret)}\n`);
-  await git.commit("platform.git");
-}
-
-/** Starts an application in another namespace, with a copy of the user's present token and CA. */
-async function startClient(): Promise<CommandPod> {
-  const { data } = (await get<KubeObject & { data: object }>(NAMESPACE, "secret", "web-concord")) ?? {};
-  await apply({ apiVersion: "v1", kind: "Secret", metadata: { name: "copy", namespace: CLIENTS }, data });
-  const env = {
-    CONCORD_ENDPOINTS: `https://demo.${NAMESPACE}.svc:2379`,
-    CONCORD_CACERT: "/tls/ca.crt",
-    CONCORD_TOKEN_FILE: "/tls/token",
-  };
-  const volume = { secret: { secretName: "copy" } };
-  return CommandPod.start(CLIENTS, "demo", imageUnderTest(), { env, volume, readableKey: "orders/0" });
-}
-
-/** Writes one key after another until `loss` makes a write fail, and returns the acknowledged keys. */
-async function writeUntil(client: CommandPod, loss: () => Promise<unknown>): Promise<string[]> {
-  const writes = client.shell('i=0; while concord put "orders/$i" x >/dev/null; do echo "orders/$i"; i=$((i+1)); done');
-  await pollFor("some writes", 60_000, async () => (await keysOf(client)).length >= 20);
-  await loss();
-  return (await writes).trim().split("\n");
-}
-
-const keysOf = async (client: CommandPod): Promise<string[]> =>
-  (await client.run("get", "orders/", "--prefix", "--keys-only")).split("\n").filter((key) => key !== "");
-
-async function timed(work: () => Promise<unknown>): Promise<number> {
-  const startedMs = Date.now();
-  await work();
-  return Date.now() - startedMs;
-}
-
-const deleteNamespaces = (...names: string[]) => kubectl("delete", "namespace", ...names, "--ignore-not-found");
-
-async function deletedApplication(tool: Tool, git: GitServer, client: CommandPod): Promise<Figures> {
+async function deletedApplication(tool: Tool, git: GitServer): Promise<Figures> {
+  const client = await startClient(await credentials());
   const objects = () => kubectl("-n", NAMESPACE, "get", "concord,cuser,cschedule,secret", "-o", "name");
   const [before, { clusterID }] = [await objects(), await cluster.status()];
   await tool.deleteApplication();
@@ -83,15 +53,28 @@ async function deletedApplication(tool: Tool, git: GitServer, client: CommandPod
   await tool.sync();
   const written = await writeUntil(client, () => tool.deleteApplication());
   expect(await get(NAMESPACE, "concordcluster", "demo")).toBeUndefined();
-  const tookMs = await timed(() => tool.sync());
+  const tookMs = await timed(async () => {
+    await tool.sync();
+    expect(await lostWrites(client, written)).toEqual([]);
+  });
   expect(await cluster.status()).toMatchObject({ clusterID, recovery: { source: "Volumes" } });
-  expect(await pollFor("the old credentials to work", 30_000, () => keysOf(client))).toEqual(
-    expect.arrayContaining(written),
-  );
-  return { writes: written.length, lostWrites: 0, tookMs };
+  return { writes: written.size, lostWrites: 0, tookMs };
 }
 
-async function deletedNamespace(tool: Tool, _: GitServer, client: CommandPod): Promise<Figures> {
+/** Syncs until a new client can read, and compares what the backup has restored with the acknowledged writes. */
+async function recoverFromBackup(tool: Tool, written: Writes, clusterID: unknown, kept?: object): Promise<Figures> {
+  let lost: number[] = [];
+  const tookMs = await timed(async () => {
+    await tool.sync();
+    lost = await lostWrites(await startClient(kept ?? (await credentials())), written);
+  });
+  expect(await cluster.status()).toMatchObject({ recovery: { source: "Backup", clusterID } });
+  expect(Math.max(0, ...lost)).toBeLessThan(BACKUP_LAG_MS);
+  return { writes: written.size, lostWrites: lost.length, tookMs };
+}
+
+async function deletedNamespace(tool: Tool): Promise<Figures> {
+  const client = await startClient(await credentials());
   const { clusterID } = await cluster.status();
   const { uid } = (await cluster.object()).metadata;
   const written = await writeUntil(client, () => kubectl("delete", "namespace", NAMESPACE, "--wait=false"));
@@ -100,42 +83,128 @@ async function deletedNamespace(tool: Tool, _: GitServer, client: CommandPod): P
     const objects = await Promise.all([get("", "namespace", NAMESPACE), get(NAMESPACE, "concordcluster", "demo")]);
     return objects[0]?.metadata.deletionTimestamp === undefined && objects[1]?.metadata.uid !== uid;
   });
-  const tookMs = await timed(() => tool.sync());
-  expect(await cluster.status()).toMatchObject({ recovery: { source: "Backup", clusterID } });
-  const keys = await keysOf(await startClient());
-  // A continuous backup is up to five seconds behind, and the client writes at most ten keys per second.
-  expect(keys).toEqual(expect.arrayContaining(written.slice(0, Math.max(10, written.length - 50))));
-  return { writes: written.length, lostWrites: written.filter((key) => !keys.includes(key)).length, tookMs };
+  return recoverFromBackup(tool, written, clusterID);
 }
 
-const TOOLS = [
-  ["kubectl", plainKubectl, "s3"],
+/** Keeps the client CA and the token in Git, as the manual describes. */
+async function ownCredentials(git: GitServer): Promise<void> {
+  const { certificate, privateKey } = await createCa({ commonName: "company", days: 3650 });
+  const token = `cnc_${randomBytes(6).toString("hex")}_${randomBytes(32).toString("hex")}`;
+  const secret = (name: string, stringData: object) => ({
+    apiVersion: "v1",
+    kind: "Secret",
+    metadata: { name },
+    stringData,
+  });
+  append(git, secret("ca", { "tls.crt": certificate, "tls.key": privateKey }), secret("web-token", { token }));
+  rewrite(git, "demo.yaml", (text) =>
+    text
+      .replace("  bootstrap:", "  tls: { client: { caSecretRef: { name: ca } } }\n$&")
+      .replace("  permissions:", "  token: { secretRef: { name: web-token } }\n$&"),
+  );
+}
+
+async function lostKubernetes(tool: Tool): Promise<Figures> {
+  const [kept, { clusterID }] = [await credentials(), await cluster.status()];
+  const rebuild = () => run(process.env["CONCORD_E2E_REBUILD"]!, [], { timeoutMs: 600_000 });
+  const written = await writeUntil(await startClient(kept), rebuild);
+  expect(await get("", "crd", "concordclusters.concord.io")).toBeUndefined();
+  return recoverFromBackup(tool, written, clusterID, kept);
+}
+
+async function everydayCommits(tool: GitOpsTool, git: GitServer): Promise<Figures> {
+  const add = (kind: string, name: string, spec: object) =>
+    append(git, { apiVersion: "concord.io/v1alpha1", kind, metadata: { name }, spec });
+  const commit = () => git.commit("platform.git");
+  const clusterRef = { name: "demo" };
+
+  add("ConcordOperation", "once", { clusterRef, compact: {}, ttlSecondsAfterFinished: 0 });
+  await commit();
+  await tool.sync();
+  const operation = await get(NAMESPACE, "concordoperation", "once");
+  expect(operation?.status).toHaveProperty("completionTime");
+
+  const { spec } = (await get<KubeObject & { spec: { destination: { s3: object } } }>(
+    NAMESPACE,
+    "cschedule",
+    "nightly",
+  ))!;
+  const schedule = { clusterRef, schedule: "0 3 * * *", immediate: true, backoffLimit: 0 };
+  const { destination } = spec;
+  const mistakes = {
+    typo: { ...schedule, destination, clusterRef: { name: "dmeo" } },
+    "missing-bucket": { ...schedule, destination: { s3: { ...destination.s3, bucket: "missing" } } },
+  };
+  const manifest = readFileSync(join(git.root, CLUSTERS_PATH, "demo.yaml"), "utf8");
+  let tookMs = 0;
+  for (const [name, mistake] of Object.entries(mistakes)) {
+    add("ConcordBackupSchedule", name, mistake);
+    await commit();
+    tookMs = Math.max(tookMs, await timed(() => tool.syncUntilFailed()));
+    expect(await kubectl("-n", NAMESPACE, "get", "cschedule", name)).toMatch(/ False +\w+\n$/);
+    rewrite(git, "demo.yaml", () => manifest);
+    await commit();
+    await pollFor("the revert", 60_000, async () => {
+      await kubectl("-n", NAMESPACE, "delete", "cschedule", name, "--ignore-not-found");
+      await tool.sync();
+      return (await get(NAMESPACE, "cschedule", name)) === undefined;
+    });
+  }
+
+  await tool.release({ ...currentOperator(), values: { crds: { install: false } } });
+  await expect(kubectl("-n", NAMESPACE, "delete", "concord", "demo", "--dry-run=server")).rejects.toThrow(
+    /deletionProtection/,
+  );
+  await tool.sync();
+  expect((await get(NAMESPACE, "concordoperation", "once"))?.metadata.uid).toBe(operation?.metadata.uid);
+  return { tookMs };
+}
+
+/** Syncs the shipped example for the first time, and then plays a scenario. */
+async function withExample<T extends Tool>(
+  install: (git: GitServer) => Promise<T>,
+  play: (tool: T, git: GitServer) => Promise<Figures>,
+  prepare?: (git: GitServer) => Promise<void>,
+): Promise<Figures> {
+  await deleteNamespaces({ wait: true });
+  await using git = await serveGit();
+  await commitClusters(git);
+  await prepare?.(git);
+  await using tool = await install(git);
+  try {
+    const firstSyncMs = await timed(() => tool.sync());
+    expect(await cluster.status()).toMatchObject({ recovery: { source: "Empty" } });
+    return { ...(await play(tool, git)), reported: "The first sync is healthy", reportedAfterMs: firstSyncMs };
+  } finally {
+    await deleteNamespaces({ wait: false });
+  }
+}
+
+const GITOPS_TOOLS = [
   ["Argo CD", argoCd, "argoCd"],
   ["Flux", flux, "flux"],
 ] as const;
-const LOSSES = [
-  ["a deleted Application, with its credentials", deletedApplication],
-  ["a deleted namespace", deletedNamespace],
-] as const;
 
-for (const [name, install, needs] of TOOLS) {
-  for (const [loss, play] of LOSSES) {
-    scenario(`with ${name}, the example recovers from ${loss}`, { needs }, async () => {
-      await deleteNamespaces(NAMESPACE, CLIENTS);
-      await using git = await serveGit(process.env["CONCORD_E2E_GIT_HOST"] ?? "127.0.0.1");
-      await commitExample(git);
-      await using tool = await install(git);
-      try {
-        await kubectl("create", "namespace", CLIENTS);
-        const firstSyncMs = await timed(() => tool.sync());
-        expect(await cluster.status()).toMatchObject({ recovery: { source: "Empty" } });
-        const figures = await play(tool, git, await startClient());
-        return { ...figures, reported: "The first sync is healthy", reportedAfterMs: firstSyncMs };
-      } finally {
-        await kubectl("delete", "namespace", NAMESPACE, CLIENTS, "--wait=false");
-      }
-    });
-  }
+for (const [name, install, needs] of [["kubectl", plainKubectl, "s3"] as const, ...GITOPS_TOOLS]) {
+  scenario(`with ${name}, the example recovers from a deleted Application, with its credentials`, { needs }, () =>
+    withExample<Tool>(install, deletedApplication),
+  );
+  scenario(`with ${name}, the example recovers from a deleted namespace`, { needs }, () =>
+    withExample<Tool>(install, deletedNamespace),
+  );
+}
+
+for (const [name, install, needs] of GITOPS_TOOLS) {
+  scenario(
+    `with ${name}, an operation runs once, bad schedules fail, and protection outlasts its chart`,
+    { needs },
+    () => withExample(install, everydayCommits),
+  );
+  scenario(
+    `with ${name}, a new Kubernetes cluster recovers from Git and the bucket`,
+    { needs: [needs, "rebuild"] },
+    () => withExample(install, lostKubernetes, ownCredentials),
+  );
 }
 
 /** Drops what the API server never returns: nulls, and the write-only field of Secrets. */

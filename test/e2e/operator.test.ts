@@ -3,7 +3,7 @@ import type { TestCluster } from "./support/cluster.ts";
 import { CommandPod } from "./support/command-pod.ts";
 import { apply, get, kubectl, list, pollFor } from "./support/kubectl.ts";
 import { OPERATOR_NAMESPACE } from "./support/operator.ts";
-import { scenario, Stage } from "./support/scenario.ts";
+import { scenario, Stage, underLoad } from "./support/scenario.ts";
 
 /** These scenarios interfere with a cluster's objects and with the operator itself. */
 const stage = new Stage("concord-e2e-operator", async () => {
@@ -20,7 +20,7 @@ const killOperator = () =>
   kubectl("-n", OPERATOR_NAMESPACE, "delete", "pod", "-l", "app.kubernetes.io/name=concord-operator", "--wait=false");
 
 scenario("a deleted Service, an orphaned pod and an edited StatefulSet are repaired", {}, () =>
-  stage.underLoad(cluster, async () => {
+  underLoad(cluster, async () => {
     const set = (await cluster.status()).members?.[0]?.name ?? "";
     const services = ["demo", "demo-any"];
     await kubectl("-n", stage.namespace, "delete", "service", ...services);
@@ -58,7 +58,7 @@ scenario("a deleted Service, an orphaned pod and an edited StatefulSet are repai
 );
 
 scenario("changes finish although the operator is killed at random", { level: "full" }, () =>
-  stage.underLoad(cluster, async () => {
+  underLoad(cluster, async () => {
     for (const replicas of [5, 0, 3]) {
       await cluster.patch({ replicas });
       for (let kills = 0; kills < 3; kills += 1) {
@@ -72,7 +72,7 @@ scenario("changes finish although the operator is killed at random", { level: "f
 );
 
 scenario("a standby operator takes over in the middle of a change", { level: "full" }, () =>
-  stage.underLoad(cluster, async () => {
+  underLoad(cluster, async () => {
     await cluster.patch({ replicas: 5 });
     const lease = { holderIdentity: "thief", leaseDurationSeconds: 1 };
     await kubectl(
@@ -89,7 +89,7 @@ scenario("uninstalling the chart keeps the CRDs and the data", { level: "full" }
   const other = stage.cluster("orphan");
   await other.create({ replicas: 1 });
   await other.waitReady();
-  const figures = await stage.underLoad(cluster, async (load) => {
+  const figures = await underLoad(cluster, async (load) => {
     await stage.operator().uninstall();
     await load.writes(200);
     await kubectl("-n", stage.namespace, "delete", "concordcluster", other.name, "--wait", "--timeout=30s");
@@ -102,7 +102,7 @@ scenario("uninstalling the chart keeps the CRDs and the data", { level: "full" }
 });
 
 scenario("upgrading and rolling back the operator restarts no member", { level: "full", needs: "next" }, async () => {
-  const figures = await stage.underLoad(cluster, async (load) => {
+  const figures = await underLoad(cluster, async (load) => {
     for (const image of [process.env["CONCORD_E2E_NEXT"], stage.image]) {
       await stage.installOperator(image);
       await load.writes(200);
@@ -150,7 +150,7 @@ const haveGrown = ({ name }: TestCluster, expected: string): Promise<unknown> =>
 scenario("volumes expand online", { level: "full" }, async ({ skip }) => {
   const expandable = await kubectl("get", "storageclasses", "-o", "jsonpath={.items[*].allowVolumeExpansion}");
   if (!expandable.includes("true")) skip("needs a storage class that allows expansion");
-  return stage.underLoad(cluster, async () => {
+  return underLoad(cluster, async () => {
     await cluster.patch({ storage: { size: "2Gi" } });
     await haveGrown(cluster, "2Gi");
     await cluster.waitReady();
@@ -165,7 +165,7 @@ scenario(
     const sized = stage.cluster("sized");
     await sized.create({ replicas: 3, storage: { size: "256Mi", storageClassName: SIZED_CLASS } });
     await sized.waitReady();
-    const figures = await stage.underLoad(sized, async () => {
+    const figures = await underLoad(sized, async () => {
       await sized.patch({ storage: { size: "384Mi" } });
       await haveGrown(sized, "384Mi");
       await sized.waitReady(300_000);

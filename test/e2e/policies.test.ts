@@ -3,7 +3,7 @@ import { type Condition, metricsOf } from "./support/cluster.ts";
 import { CommandPod } from "./support/command-pod.ts";
 import { apply, get, kubectl, list, pollFor } from "./support/kubectl.ts";
 import { imposePolicies, liftPolicies, MESH_LABEL, SIDECAR, TOLERATION } from "./support/policies.ts";
-import { scenario, Stage } from "./support/scenario.ts";
+import { scenario, Stage, underLoad } from "./support/scenario.ts";
 
 /** These scenarios run under a quota on limits, the restricted level, an injected sidecar and only tainted nodes. */
 const NAMESPACE = "concord-e2e-policies";
@@ -78,7 +78,7 @@ scenario("a backup reports a quota, completes beside a sidecar, and restores", {
   expect(reported).toContain("must specify limits.memory");
   expect(await kubectl("-n", NAMESPACE, "get", "cbackup", "full")).toContain("PodRefused");
 
-  const figures = await stage.underLoad(
+  const figures = await underLoad(
     cluster,
     async () => {
       await cluster.patch({ backupPods: null });

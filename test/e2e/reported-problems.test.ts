@@ -4,7 +4,7 @@ import { CommandPod } from "./support/command-pod.ts";
 import { apply, kubectl, list, pollFor } from "./support/kubectl.ts";
 import { inject, numberOf } from "./support/faults.ts";
 import { OPERATOR_NAMESPACE } from "./support/operator.ts";
-import { type Figures, scenario, Stage } from "./support/scenario.ts";
+import { type Figures, scenario, Stage, underLoad } from "./support/scenario.ts";
 
 /** These scenarios check what the status reports about a problem, and how soon. */
 const stage = new Stage("concord-e2e-problems");
@@ -171,7 +171,7 @@ scenario(
     let figures: Figures = {};
     let added = "";
     try {
-      const load = await stage.underLoad(cluster, async (writes) => {
+      const load = await underLoad(cluster, async (writes) => {
         const sinceMs = Date.now();
         await inject("node", "crash", numberOf(node));
         figures = await reported(cluster, new RegExp(`NodeNotReady: .*node ${node} is not responding`), sinceMs);

@@ -1,29 +1,71 @@
+import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { expect } from "vitest";
+import { createCa, issueCertificate } from "../../common/certificates/pki.ts";
 import { parseImage } from "../../tools/kubernetes/image.ts";
 import { imageFlags } from "../../tools/kubernetes/plan.ts";
 import { ROOT } from "../compat/released/checkout.ts";
 import { Release } from "../compat/released/release.ts";
 import { temporaryFolder } from "../support/folder.ts";
+import { argoCd } from "./support/argo-cd.ts";
+import { TestCluster } from "./support/cluster.ts";
+import { flux } from "./support/flux.ts";
+import { type GitServer, serveGit } from "./support/git-server.ts";
+import { type ChartRelease, currentOperator, type GitOpsTool } from "./support/gitops.ts";
 import { LOAD_VALUES, prepareHubLoad, startHubLoad } from "./support/hub.ts";
-import { kubectl, run } from "./support/kubectl.ts";
-import { OPERATOR_NAMESPACE, TAKE_OVER } from "./support/operator.ts";
-import { scenario, Stage } from "./support/scenario.ts";
+import { apply, kubectl, run } from "./support/kubectl.ts";
+import { TAKE_OVER } from "./support/operator.ts";
+import { createNamespace, scenario, underLoad } from "./support/scenario.ts";
 
-const PREVIOUS = new Release("0.3.0");
-const stage = new Stage("concord-e2e-upgrade");
-const NAMESPACES = { "concord-operator": OPERATOR_NAMESPACE, "concord-hub": stage.namespace };
-type Chart = keyof typeof NAMESPACES;
+const PREVIOUS = new Release("0.4.0");
 
-/** Runs a command of Helm on a release, and waits until its objects are ready. */
-const helm = (command: string, chart: Chart, args: readonly string[], input = ""): Promise<string> =>
-  run("helm", [command, chart, ...args, `--namespace=${NAMESPACES[chart]}`, "--wait", "--timeout=180s"], {
-    input,
-    timeoutMs: 200_000,
+type Installer = Pick<GitOpsTool, "release"> & AsyncDisposable;
+
+/** Installs a chart with Helm's own commands. A return to the first image is a rollback. */
+function plainHelm(_: GitServer, first: ChartRelease): Promise<Installer> {
+  const installed = new Map<string, string>();
+  const helm = (command: string, chart: string, namespace: string, args: readonly string[], input = "") =>
+    run("helm", [command, chart, ...args, `--namespace=${namespace}`, "--wait", "--timeout=180s"], {
+      input,
+      timeoutMs: 200_000,
+    });
+  return Promise.resolve({
+    async release({ chart, namespace, charts, image, values = {} }) {
+      const args = [join(charts, chart), ...imageFlags(parseImage(image))];
+      if (!installed.has(chart))
+        await helm(
+          "install",
+          chart,
+          namespace,
+          [...args, "--values=-", "--create-namespace", ...TAKE_OVER],
+          JSON.stringify(values),
+        );
+      else if (image === first.image) await helm("rollback", chart, namespace, ["1"]);
+      else await helm("upgrade", chart, namespace, [...args, "--reset-then-reuse-values"]);
+      installed.set(chart, namespace);
+    },
+    async [Symbol.asyncDispose]() {
+      for (const [chart, namespace] of installed) await helm("uninstall", chart, namespace, []);
+    },
   });
+}
 
-const imageOf = (chart: Chart): Promise<string> =>
-  kubectl("-n", NAMESPACES[chart], "get", `deployment/${chart}`, "-o", "jsonpath={..containers[0].image}");
+/** Creates the key and the certificate that the hub's chart cannot generate under Argo CD, and returns their values. */
+async function provideSecrets(namespace: string): Promise<object> {
+  const ca = await createCa({ commonName: "company", days: 365 });
+  const dnsNames = [`concord-hub.${namespace}.svc`];
+  const server = await issueCertificate(ca, { commonName: "hub", dnsNames, usages: ["serverAuth"], days: 90 });
+  const object = (kind: string, name: string) => ({ apiVersion: "v1", kind, metadata: { name, namespace } });
+  await apply(
+    { ...object("Secret", "hub-key"), stringData: { "encryption.key": randomBytes(32).toString("base64") } },
+    { ...object("Secret", "hub-tls"), stringData: { "tls.crt": server.certificate, "tls.key": server.privateKey } },
+    { ...object("ConfigMap", "concord-hub-ca"), data: { "ca.crt": ca.certificate } },
+  );
+  return { encryption: { existingSecret: "hub-key" }, tls: { existingSecret: "hub-tls" } };
+}
+
+const imageOf = ({ chart, namespace }: ChartRelease): Promise<string> =>
+  kubectl("-n", namespace, "get", `deployment/${chart}`, "-o", "jsonpath={..containers[0].image}");
 
 /** Returns a folder with the charts of the previous release, from this repository's history. */
 async function previousCharts(): Promise<string> {
@@ -34,51 +76,53 @@ async function previousCharts(): Promise<string> {
   return join(folder, "charts");
 }
 
-scenario(
-  "both charts are upgraded from the previous release and rolled back under load",
-  { level: "full", needs: "previous" },
-  async () => {
-    const previous = process.env["CONCORD_E2E_PREVIOUS"]!;
-    const charts = await previousCharts();
-    const install = (chart: Chart, values: object): Promise<string> => {
-      const flags = ["--values=-", ...TAKE_OVER, ...imageFlags(parseImage(previous))];
-      return helm("install", chart, [join(charts, chart), ...flags], JSON.stringify(values));
-    };
-    await stage.operator().uninstall();
-    await install("concord-operator", {});
-    await prepareHubLoad(stage.namespace);
-    await install("concord-hub", LOAD_VALUES);
-    const store = stage.cluster("concord-hub-store");
-    await store.waitReady();
+const TOOLS = [
+  ["Helm", plainHelm, ["previous"]],
+  ["Argo CD", argoCd, ["previous", "argoCd"]],
+  ["Flux", flux, ["previous", "flux"]],
+] as const;
 
-    const messages = await startHubLoad(stage.namespace, stage.image);
-    const figures = await stage.underLoad(
-      store,
-      async (writes) => {
-        const check = async (chart: Chart, image: string): Promise<void> => {
-          expect(await imageOf(chart)).toBe(image);
-          // Applying a change proves that the new operator is working.
-          if (chart === "concord-operator")
-            await store.patch({ config: { logLevel: image === previous ? "info" : "warn" } });
-          await store.waitReady();
-          await Promise.all([writes.writes(50), messages.writes(64)]);
-        };
-        for (const chart of ["concord-operator", "concord-hub"] as const) {
-          const flags = ["--reset-then-reuse-values", ...imageFlags(parseImage(stage.image))];
-          await helm("upgrade", chart, [join(ROOT, "charts", chart), ...flags]);
-          await check(chart, stage.image);
-        }
-        for (const chart of ["concord-hub", "concord-operator"] as const) {
-          await helm("rollback", chart, ["1"]);
-          await check(chart, previous);
-        }
-      },
-      { workers: 2, pauseMs: 100 },
-    );
-    const result = await messages.stop();
-    console.log(result);
-    expect(result).toMatchObject({ delivered: result.acknowledged, lost: 0, duplicates: 0, reordered: 0 });
-    expect(figures).toMatchObject({ restarts: 0, failed: 0 });
-    return figures;
-  },
-);
+for (const [at, [name, install, needs]] of TOOLS.entries()) {
+  const namespace = `concord-e2e-upgrade-${at}`;
+  scenario(
+    `with ${name}, both charts are upgraded from the previous release and rolled back under load`,
+    { level: "full", needs },
+    async () => {
+      const previous = { charts: await previousCharts(), image: process.env["CONCORD_E2E_PREVIOUS"]! };
+      const operator = currentOperator();
+      await using git = await serveGit();
+      await using tool: Installer = await install(git, { ...operator, ...previous });
+      await using _ = await createNamespace(namespace);
+      await tool.release({ ...operator, ...previous });
+      await prepareHubLoad(namespace);
+      const values = { ...LOAD_VALUES, ...(install === argoCd && (await provideSecrets(namespace))) };
+      const hub = { ...operator, chart: "concord-hub", namespace, values } as const;
+      await tool.release({ ...hub, ...previous });
+      const store = new TestCluster(namespace, "concord-hub-store");
+      await store.waitReady();
+
+      const messages = await startHubLoad(namespace, operator.image);
+      const steps = [operator, hub, { ...hub, ...previous }, { ...operator, ...previous }];
+      const figures = await underLoad(
+        store,
+        async (writes) => {
+          for (const [step, release] of steps.entries()) {
+            await tool.release(release);
+            await kubectl("-n", release.namespace, "rollout", "status", `deployment/${release.chart}`);
+            expect(await imageOf(release)).toBe(release.image);
+            // An operation proves that the new operator is working.
+            if (release.chart === "concord-operator") await store.order(`step-${step}`, { checkConsistency: {} });
+            await store.waitReady();
+            await Promise.all([writes.writes(50), messages.writes(64)]);
+          }
+        },
+        { workers: 2, pauseMs: 100 },
+      );
+      const result = await messages.stop();
+      console.log(result);
+      expect(result).toMatchObject({ delivered: result.acknowledged, lost: 0, duplicates: 0, reordered: 0 });
+      expect(figures).toMatchObject({ restarts: 0, failed: 0 });
+      return figures;
+    },
+  );
+}

@@ -1,7 +1,7 @@
 import { expect, onTestFinished } from "vitest";
 import { CommandPod } from "./support/command-pod.ts";
 import { apply, kubectl, pollFor } from "./support/kubectl.ts";
-import { scenario, Stage } from "./support/scenario.ts";
+import { scenario, Stage, underLoad } from "./support/scenario.ts";
 
 const MINIMAL = new URL("../../operator/examples/minimal.yaml", import.meta.url).pathname;
 
@@ -64,7 +64,7 @@ scenario("auth is on by default, and a token is rotated under load", { level: "f
     await here("annotate", "pods", "-l", "app.kubernetes.io/name=concord-e2e", "example.com/refresh=1");
     await ends(first);
   };
-  const figures = await stage.underLoad(cluster, rotate, { secretName: "web-concord", pauseMs: 20 });
+  const figures = await underLoad(cluster, rotate, { secretName: "web-concord", pauseMs: 20 });
   expect(figures).toMatchObject({ failed: 0, restarts: 0 });
 
   const second = await currentToken();

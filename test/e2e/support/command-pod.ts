@@ -7,14 +7,14 @@ interface Connection {
   readonly readableKey: string;
 }
 
-const withCertificate = (cluster: string): Connection => ({
+export const withCertificate = (cluster: string, secretName = `${cluster}-client-tls`): Connection => ({
   env: {
     CONCORD_ENDPOINTS: `https://${cluster}:2379`,
     CONCORD_CACERT: "/tls/ca.crt",
     CONCORD_CERT: "/tls/tls.crt",
     CONCORD_KEY: "/tls/tls.key",
   },
-  volume: { secret: { secretName: `${cluster}-client-tls` } },
+  volume: { secret: { secretName } },
   readableKey: "any",
 });
 

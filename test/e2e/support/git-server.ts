@@ -10,12 +10,13 @@ export interface GitServer extends AsyncDisposable {
   /** Repositories are the subfolders of this folder. */
   readonly root: string;
   readonly url: string;
-  /** Commits all files of a repository to `main`, and creates it if needed. */
-  commit(repository: string, tag?: string): Promise<void>;
+  /** Commits all files of a repository to `main`, and returns the commit. A tag that exists stays where it is. */
+  commit(repository: string, tag?: string): Promise<string>;
 }
 
 /** Serves repositories for reading with Git's smart HTTP protocol, the only unencrypted one that Flux supports. */
-export async function serveGit(host: string): Promise<GitServer> {
+export async function serveGit(): Promise<GitServer> {
+  const host = process.env["CONCORD_E2E_GIT_HOST"] ?? "127.0.0.1";
   const root = temporaryFolder();
   const server = createServer((request, response) => {
     const { pathname, search } = new URL(request.url ?? "", "http://git");
@@ -49,7 +50,8 @@ export async function serveGit(host: string): Promise<GitServer> {
       await git("init", "--initial-branch=main");
       await git("add", "--all");
       await git("commit", "--allow-empty", "--message=Change");
-      if (tag !== undefined) await git("tag", tag);
+      if (tag !== undefined && (await git("tag", "--list", tag)) === "") await git("tag", tag);
+      return (await git("rev-parse", tag ?? "HEAD")).trim();
     },
     [Symbol.asyncDispose]: () => {
       server.closeAllConnections();

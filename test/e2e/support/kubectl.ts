@@ -49,6 +49,12 @@ export async function get<T extends KubeObject = KubeObject>(
   return text.trim() === "" ? undefined : (JSON.parse(text) as T);
 }
 
+/** Returns the value of a Secret's key, or an empty string if either is missing. */
+export async function secretText(namespace: string, name: string, key: string): Promise<string> {
+  const secret = await get<KubeObject & { readonly data?: Record<string, string> }>(namespace, "secret", name);
+  return Buffer.from(secret?.data?.[key] ?? "", "base64").toString();
+}
+
 export async function list<T extends KubeObject = KubeObject>(
   namespace: string,
   kind: string,

@@ -12,6 +12,9 @@ const NEEDS = {
   s3: "CONCORD_E2E_S3",
   argoCd: "CONCORD_E2E_ARGOCD",
   flux: "CONCORD_E2E_FLUX",
+  velero: "CONCORD_E2E_VELERO",
+  certManager: "CONCORD_E2E_CERT_MANAGER",
+  rebuild: "CONCORD_E2E_REBUILD",
   next: "CONCORD_E2E_NEXT",
   previous: "CONCORD_E2E_PREVIOUS",
   sizedVolumes: "CONCORD_E2E_SIZED_CLASS",
@@ -35,9 +38,11 @@ export interface Figures {
   readonly tookMs?: number;
 }
 
+type Need = keyof typeof NEEDS;
+
 interface ScenarioOptions {
   readonly level?: "full";
-  readonly needs?: keyof typeof NEEDS;
+  readonly needs?: Need | readonly Need[];
 }
 
 declare module "vitest" {
@@ -50,20 +55,52 @@ declare module "vitest" {
 /** Defines a test whose returned figures appear in the table at the end of the run. */
 export function scenario(
   name: string,
-  { level, needs }: ScenarioOptions,
+  { level, needs = [] }: ScenarioOptions,
   play: (context: TestContext) => Promise<Figures | undefined>,
 ): void {
-  const isMissing = needs !== undefined && (process.env[NEEDS[needs]] ?? "") === "";
-  const skipReason = level === "full" && !IS_FULL ? "needs --level full" : isMissing ? `needs ${NEEDS[needs]}` : "";
+  const missing = [needs].flat().find((need) => (process.env[NEEDS[need]] ?? "") === "");
+  const skipReason = level === "full" && !IS_FULL ? "needs --level full" : missing ? `needs ${NEEDS[missing]}` : "";
   test(name, { skip: skipReason !== "", meta: { skipReason } }, async (context) => {
     context.task.meta.figures = (await play(context)) ?? {};
   });
+}
+
+/** Creates an empty namespace. */
+export async function createNamespace(namespace: string): Promise<AsyncDisposable> {
+  // A previous run may have left the namespace, or may still be deleting it.
+  await kubectl("delete", "namespace", namespace, "--wait", "--ignore-not-found", "--timeout=100s");
+  // Every pod in these tests must pass the strictest Pod Security level.
+  const labels = { "pod-security.kubernetes.io/enforce": "restricted" };
+  await apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: namespace, labels } });
+  return {
+    async [Symbol.asyncDispose]() {
+      await kubectl("delete", "namespace", namespace, "--wait=false", "--ignore-not-found");
+    },
+  };
+}
+
+/** Runs `work` while clients write continuously. Throws if an acknowledged write is lost. */
+export async function underLoad(
+  cluster: TestCluster,
+  work: (load: Load) => Promise<unknown>,
+  options: Parameters<typeof Load.start>[3] = {},
+): Promise<Figures> {
+  const before = await cluster.incarnations();
+  const load = await Load.start(cluster.namespace, cluster.name, imageUnderTest(), options);
+  await work(load);
+  await load.writes(options.pauseMs === undefined ? 100 : 20);
+  const { lostCount, lost, acknowledged, failed, longestGapMs, elections } = await load.stop();
+  if (lostCount > 0) throw new Error(`${lostCount} acknowledged writes are lost: ${lost.join(", ")}`);
+  const after = await cluster.incarnations();
+  const restarts = Object.keys(before).filter((pod) => after[pod] !== before[pod]).length;
+  return { lostWrites: 0, writes: acknowledged, failed, longestGapMs, elections, restarts };
 }
 
 /** A namespace and an installed operator, shared by the scenarios of one file. */
 export class Stage {
   readonly namespace: string;
   #image = "";
+  #created: AsyncDisposable | undefined;
   #operator: InstalledOperator | undefined;
 
   /** @param prepare - runs once, after the operator is installed */
@@ -72,15 +109,11 @@ export class Stage {
     beforeAll(async () => {
       this.#image = imageUnderTest();
       this.#operator = await installOperator();
-      // A previous run may have left the namespace, or may still be deleting it.
-      await kubectl("delete", "namespace", namespace, "--wait", "--ignore-not-found", "--timeout=100s");
-      // Every pod in these tests must pass the strictest Pod Security level.
-      const labels = { "pod-security.kubernetes.io/enforce": "restricted" };
-      await apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: namespace, labels } });
+      this.#created = await createNamespace(namespace);
       await prepare();
     });
     afterAll(async () => {
-      await kubectl("delete", "namespace", namespace, "--wait=false", "--ignore-not-found");
+      await this.#created?.[Symbol.asyncDispose]();
       await this.#operator?.uninstall();
     });
   }
@@ -105,22 +138,5 @@ export class Stage {
 
   startLoad(cluster: TestCluster, options: Parameters<typeof Load.start>[3] = {}): Promise<Load> {
     return Load.start(this.namespace, cluster.name, this.#image, options);
-  }
-
-  /** Runs `work` while clients write continuously. Throws if an acknowledged write is lost. */
-  async underLoad(
-    cluster: TestCluster,
-    work: (load: Load) => Promise<unknown>,
-    options: Parameters<typeof Load.start>[3] = {},
-  ): Promise<Figures> {
-    const before = await cluster.incarnations();
-    const load = await this.startLoad(cluster, options);
-    await work(load);
-    await load.writes(options.pauseMs === undefined ? 100 : 20);
-    const { lostCount, lost, acknowledged, failed, longestGapMs, elections } = await load.stop();
-    if (lostCount > 0) throw new Error(`${lostCount} acknowledged writes are lost: ${lost.join(", ")}`);
-    const after = await cluster.incarnations();
-    const restarts = Object.keys(before).filter((pod) => after[pod] !== before[pod]).length;
-    return { lostWrites: 0, writes: acknowledged, failed, longestGapMs, elections, restarts };
   }
 }
