@@ -72,3 +72,35 @@ jobs:
       - run: docker build --tag "$CONCORD_IMAGE" .
       - run: kind load docker-image "$CONCORD_IMAGE" --name concord
       - run: npm run e2e -- --shard=${{ matrix.shard }}/2
+
+  tools:
+    name: e2e ${{ matrix.file }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        file: [gitops, upgrade, velero, cert-manager]
+    env:
+      CONCORD_IMAGE: concord:e2e
+      CONCORD_E2E_PREVIOUS: concord:previous
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The upgrade starts from the previous release.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - uses: azure/setup-helm@v4
+      - uses: helm/kind-action@v1
+        with:
+          install_only: true
+      - run: npm ci
+      - run: docker build --tag "$CONCORD_IMAGE" .
+      - run: |
+          commit=$(jq --raw-output .commit test/compat/released/0.4.0/release.json)
+          git archive "$commit" | docker build --tag "$CONCORD_E2E_PREVIOUS" -
+      - run: test/e2e/kind-with-tools.sh >>"$GITHUB_ENV"
+      - run: npm run e2e -- --level full test/e2e/${{ matrix.file }}.test.ts

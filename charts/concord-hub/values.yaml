@@ -84,7 +84,8 @@ encryption:
 store:
   # The name of a ConcordCluster in this namespace to use instead.
   existingCluster: ""
-  # For any other cluster: a Secret with endpoints, token and ca.crt. The chart then creates no users.
+  # For any other cluster: a Secret with endpoints, token and ca.crt. The chart then creates no users. If that cluster
+  # has bootstrap.recover, give the hub's ConcordUser the annotation concord.io/hub: "true".
   existingSecret: ""
   # The prefix of the hub's keys and permissions.
   prefix: hub/

@@ -1,10 +1,13 @@
 import { randomBytes } from "node:crypto";
+import { setImmediate as turn } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { AdminClient } from "../../node/client/index.ts";
 import { buildDeletionProtection } from "../../operator/api/v1alpha1/deletion-protection.ts";
+import { sized } from "../support/depth.ts";
 import { FakeCluster } from "../support/fake-apiserver/index.ts";
 import type { JsonObject } from "../support/fake-apiserver/json.ts";
 import { RealMembers } from "../support/fake-apiserver/real-members.ts";
+import { Prng } from "../support/prng.ts";
 
 const CLUSTERS = "concord.io/concordclusters";
 const USERS = "concord.io/concordusers";
@@ -110,6 +113,59 @@ test("a token that is issued while its user is deleted is not kept, and its Secr
 
   await createUser("web");
   expect([await whoHas(token(), ca), await whoHas(orphan, ca)]).toEqual(["web", "CONCORD_TOKEN_INVALID"]);
+});
+
+const SEEDS = Array.from({ length: sized(1, 20) }, (_, seed) => seed);
+
+test.each(SEEDS)("only a token that was deleted with its cluster ever returns (seed %i)", async (seed) => {
+  const random = new Prng(`tokens-${seed}`);
+  const { fake, createUser, token, kept, whoHas, annotate } = await open(RealMembers);
+  /** Starts a reconcile, so that the next step may interrupt it. */
+  const nudge = async () => {
+    if (fake.get(USERS, "web") !== undefined) annotate(USERS, "web", { nudge: String(random.next()) });
+    for (let left = random.below(200); left > 0; left--) await turn();
+  };
+  const events = {
+    async deleteSecret() {
+      fake.delete("/secrets", "web-concord");
+      await nudge();
+      await expect.poll(() => token()).not.toBe("");
+    },
+    async recreateUser() {
+      fake.delete(USERS, "web");
+      await nudge();
+      await createUser("web");
+    },
+    async syncAgain() {
+      for (const [resource, name] of random.shuffle([
+        [USERS, "web"],
+        [CLUSTERS, "demo"],
+      ] as const)) {
+        fake.delete(resource, name);
+        await nudge();
+      }
+      await fake.until("the pod to be gone", () => fake.get("/pods", "demo-m1-0") === undefined);
+      const created = createUser("web");
+      await nudge();
+      fake.createCluster("demo", ADOPT);
+      await created;
+    },
+  };
+  fake.createCluster("demo", ADOPT);
+  await createUser("web");
+  const ca = fake.secretValue("web-concord", "ca.crt");
+  const revoked: string[] = [];
+  for (let count = 0; count < 6; count++) {
+    const before = token();
+    await expect.poll(kept).toSatisfy((text: string) => text.includes(before) && !text.includes("deletedAt"));
+    const [name, play] = random.pick(Object.entries(events));
+    await nudge();
+    await play();
+    if (name === "syncAgain") expect(token()).toBe(before);
+    else revoked.push(before);
+    await expect.poll(() => whoHas(token(), ca), { message: name }).toBe("web");
+    for (const each of revoked) expect(await whoHas(each, ca), name).toBe("CONCORD_TOKEN_INVALID");
+  }
 });
 
 test("kept credentials end with the volumes, and never reach a cluster that starts empty", async () => {

@@ -1,5 +1,7 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { evaluate } from "@marcbachmann/cel-js";
+import { loadAll } from "js-yaml";
 import { expect, it } from "vitest";
 import { NOW, newCluster, runningCluster } from "../support/operator/observed.ts";
 import { plan } from "../../operator/plan/plan.ts";
@@ -36,6 +38,22 @@ function healthOf(object: object): string {
   const response = lua.lua_tojsstring(state, -1);
   if (failed) throw new Error(response);
   return response;
+}
+
+const FLUX = loadAll(readFileSync(new URL("../../operator/examples/gitops-flux.yaml", import.meta.url), "utf8"));
+const { healthCheckExprs: CHECKS } = (FLUX.at(-1) as { spec: { healthCheckExprs: Record<string, string>[] } }).spec;
+const IN_FLUX = { Healthy: "Current", Suspended: "Current", Progressing: "InProgress", Degraded: "Failed" };
+
+/** Returns the statuses that Flux would compute for an object, with the expressions for all kinds. */
+function fluxStatuses(object: object): Set<string> {
+  const { metadata, status } = object as { metadata: { generation: number }; status: { observedGeneration: number } };
+  const holds = (expression = ""): unknown => evaluate(expression, JSON.parse(JSON.stringify(object)) as object);
+  const statusOf = ({ failed, current }: Record<string, string>): string => {
+    if (status.observedGeneration !== metadata.generation) return "InProgress";
+    if (holds(failed) === true) return "Failed";
+    return holds(current) === true ? "Current" : "InProgress";
+  };
+  return new Set(CHECKS.map(statusOf));
 }
 
 /** Plans twice, so that a grace period of this length has passed. */
@@ -92,15 +110,19 @@ const three = (spec = {}, members = {}) => runningCluster({ replicas: 3, ...spec
 const unready = { pod: { ready: false } };
 const failing = { pod: { ready: false, problem: { reason: "ImagePullBackOff", message: "not found" } } };
 const unprotected = { ...three({ deletionProtection: true }), isDeletionPolicyInstalled: false };
+const { status: stalled } = cluster(three({}, { 3: unready }), 601_000) as Pick<Observed["cluster"], "status">;
+const paused = three({ paused: true }, { 3: unready });
+const pausedWhileStalled = cluster({ ...paused, cluster: { ...paused.cluster, status: stalled } });
 const FULL = [["Full", { status: "True", reason: "KeyLimit", message: "why" }]] as const;
 
-const TABLE: readonly (readonly [string, object, string])[] = [
+const TABLE: readonly (readonly [string, object, keyof typeof IN_FLUX])[] = [
   ["a cluster that is bootstrapping", cluster(newCluster()), "Progressing"],
   ["a cluster in a steady state", cluster(three()), "Healthy"],
   ["a cluster that is scaling up", cluster(three({ replicas: 5 })), "Progressing"],
   ["a cluster that is hibernating", cluster({ ...three({ replicas: 0 }), pods: [], reports: [] }), "Healthy"],
   ["a cluster that is paused", cluster(three({ paused: true })), "Suspended"],
   ["a cluster without a quorum", cluster(three({}, { 1: unready, 2: unready })), "Degraded"],
+  ["a cluster that was paused while it was stalled", pausedWhileStalled, "Suspended"],
   ["a cluster with a restarting member", cluster(three({}, { 3: unready }), GRACE_MS), "Progressing"],
   ["a cluster with a failing member", cluster(three({}, { 3: failing }), GRACE_MS), "Degraded"],
   ["a cluster that makes no progress", cluster(three({}, { 3: unready }), 601_000), "Degraded"],
@@ -165,12 +187,16 @@ const TABLE: readonly (readonly [string, object, string])[] = [
   ],
 ];
 
-it.each(TABLE)("Argo CD shows the health of %s", (_, object, health) => {
-  expect(healthOf(object)).toBe(health);
+it.each(TABLE)("Argo CD and Flux show the health of %s", (_, object, health) => {
+  expect([healthOf(object), ...fluxStatuses(object)]).toEqual([health, IN_FLUX[health]]);
 });
 
-it.each(TABLE.slice(0, 6))("with an older operator, Argo CD still shows the health of %s", (_, object, health) => {
-  const { status } = object as { status: Observed["cluster"]["status"] };
-  const conditions = status.conditions?.filter(({ type }) => type !== "Healthy");
-  expect(healthOf({ ...object, status: { ...status, conditions } })).toBe(health);
-});
+it.each(TABLE.slice(0, 6))(
+  "with an older operator, Argo CD and Flux still show the health of %s",
+  (_, object, health) => {
+    const { status } = object as { status: Observed["cluster"]["status"] };
+    const conditions = status.conditions?.filter(({ type }) => type !== "Healthy");
+    const older = { ...object, status: { ...status, conditions } };
+    expect([healthOf(older), fluxStatuses(older).has("Current")]).toEqual([health, IN_FLUX[health] === "Current"]);
+  },
+);
