@@ -135,20 +135,18 @@ async function everydayCommits(tool: GitOpsTool, git: GitServer): Promise<Figure
     typo: { ...schedule, destination, clusterRef: { name: "dmeo" } },
     "missing-bucket": { ...schedule, destination: { s3: { ...destination.s3, bucket: "missing" } } },
   };
-  const manifest = readFileSync(join(git.root, CLUSTERS_PATH, "demo.yaml"), "utf8");
   let tookMs = 0;
   for (const [name, mistake] of Object.entries(mistakes)) {
+    const manifest = readFileSync(join(git.root, CLUSTERS_PATH, "demo.yaml"), "utf8");
     add("ConcordBackupSchedule", name, mistake);
     await commit();
     tookMs = Math.max(tookMs, await timed(() => tool.syncUntilFailed()));
     expect(await kubectl("-n", NAMESPACE, "get", "cschedule", name)).toMatch(/ False +\w+\n$/);
     rewrite(git, "demo.yaml", () => manifest);
+    add("ConcordBackupSchedule", name, { ...schedule, destination });
     await commit();
-    await pollFor("the revert", 60_000, async () => {
-      await kubectl("-n", NAMESPACE, "delete", "cschedule", name, "--ignore-not-found");
-      await tool.sync();
-      return (await get(NAMESPACE, "cschedule", name)) === undefined;
-    });
+    await tool.sync();
+    expect((await get(NAMESPACE, "cschedule", name))?.status).toHaveProperty("lastSuccessfulBackup");
   }
 
   await tool.release({ ...currentOperator(), values: { crds: { install: false } } });
@@ -196,7 +194,7 @@ for (const [name, install, needs] of [["kubectl", plainKubectl, "s3"] as const, 
 
 for (const [name, install, needs] of GITOPS_TOOLS) {
   scenario(
-    `with ${name}, an operation runs once, bad schedules fail, and protection outlasts its chart`,
+    `with ${name}, an operation runs once, bad schedules fail until corrected, and protection outlasts its chart`,
     { needs },
     () => withExample(install, everydayCommits),
   );

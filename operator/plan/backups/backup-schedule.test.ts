@@ -60,6 +60,37 @@ function observed(parts: {
 }
 
 describe("a schedule", () => {
+  describe("whose cluster's name was corrected", () => {
+    const before = NOW - 60_000;
+    const { status: waiting } = backup(1, "Unknown");
+    const health = { ...waiting.conditions![0]!, type: "Healthy", status: "False" as const };
+    const typo = {
+      ...backup(1),
+      name: `hourly-${before / 60_000}`,
+      spec: { ...fields, clusterRef: { name: "dmeo" } },
+      status: { conditions: [...waiting.conditions!, health] },
+    };
+
+    it("runs again, and then deletes the backup that waits for the misspelled cluster", () => {
+      expect(planSchedule(observed({ before, last: NOW, backups: [typo] }), NOW).create).toMatchObject({
+        spec: fields,
+      });
+      expect(planSchedule(observed({ before, backups: [typo] }), NOW)).toMatchObject({
+        create: undefined,
+        remove: [typo],
+      });
+    });
+
+    it("repeats an immediate first backup once", () => {
+      const corrected = observed({ before, backups: [typo], spec: { immediate: true } });
+      const { create, status, remove } = planSchedule(corrected, NOW);
+      expect([create?.metadata.name, remove]).toEqual([`hourly-${NOW / 60_000}`, []]);
+      expect(conditionOf(status.conditions, "Healthy")?.reason).toBe("FirstBackup");
+      const next = planSchedule({ ...corrected, schedule: { ...corrected.schedule, status } }, NOW);
+      expect(next).toMatchObject({ create: undefined, remove: [typo] });
+    });
+  });
+
   it("schedule-missed-runs-collapse: creates one backup for any number of missed runs, named after the run", () => {
     const { create, status, requeueAfterMs } = planSchedule(observed({ before: NOW - 10 * HOUR }), NOW);
     expect(create).toMatchObject({

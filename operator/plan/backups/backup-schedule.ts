@@ -78,13 +78,14 @@ export function planSchedule(observed: ObservedSchedule, now: number): ScheduleP
     return { status: schedule.status, create: undefined, remove: [], requeueAfterMs: undefined, events: [] };
   }
   const backups = ownBackups(observed);
-  const active = backups.find((backup) => !backup.deleting && !isOver(backup));
-  const due = active === undefined ? dueRun(observed) : undefined;
+  const active = backups.find((backup) => !backup.deleting && !isOver(backup) && !isMistake(backup, schedule));
+  const due = active === undefined ? dueRun(observed, backups) : undefined;
   const desired = due === undefined ? undefined : backupOf(schedule, due);
   const present = observed.backups.find(({ name }) => name === desired?.metadata.name);
   const isTaken = present !== undefined && !isSameBackup(present, schedule);
   const begun = isTaken ? undefined : desired?.metadata.name;
-  const remove = surplus(schedule, backups, now);
+  // The mistake of the last run stays until the status records its repetition.
+  const remove = surplus(schedule, backups, now).concat(due === undefined ? neverStarted(schedule, backups) : []);
   const next = schedule.spec.suspend === true ? undefined : runs.next;
   const newest = bySuccess(backups)[0];
   const { conditions: previous = [] } = schedule.status;
@@ -173,6 +174,19 @@ const isSameBackup = ({ spec }: BackupInfo, schedule: ScheduleInfo): boolean =>
   spec.clusterRef.name === schedule.spec.clusterRef.name &&
   canonicalJson(spec.destination) === canonicalJson(schedule.spec.destination);
 
+const problemOf = ({ status }: BackupInfo): ConditionValue | undefined =>
+  status.conditions?.find((each) => (each.type === "Healthy" || each.type === "Succeeded") && each.status === "False");
+
+/** Returns whether a backup fails with a cluster or destination that the schedule no longer has. */
+const isMistake = (backup: BackupInfo, schedule: ScheduleInfo): boolean =>
+  !isSameBackup(backup, schedule) && problemOf(backup) !== undefined;
+
+/** Returns the mistakes that have no data, and would otherwise wait for their cluster forever. */
+const neverStarted = (schedule: ScheduleInfo, backups: readonly BackupInfo[]): readonly BackupInfo[] =>
+  backups.filter(
+    (each) => !each.deleting && !isOver(each) && each.status.startTime === undefined && isMistake(each, schedule),
+  );
+
 function readiness({ schedule, runs }: ObservedSchedule, backups: readonly BackupInfo[]): ConditionValue {
   if (runs.fault !== undefined) return { status: "False", reason: "InvalidSchedule", message: runs.fault };
   if (schedule.spec.suspend === true) return { status: "True", reason: "Suspended", message: "" };
@@ -195,10 +209,6 @@ function scheduleHealth(
   const newestFirst = backups
     .filter((backup) => !backup.deleting && isSameBackup(backup, schedule))
     .toSorted((a, b) => startedAt(b) - startedAt(a));
-  const problemOf = ({ status }: BackupInfo) =>
-    status.conditions?.find(
-      (each) => (each.type === "Healthy" || each.type === "Succeeded") && each.status === "False",
-    );
   const last = newestFirst.find((backup) => isOver(backup) || problemOf(backup) !== undefined);
   const problem = last && problemOf(last);
   if (last !== undefined && problem !== undefined) {
@@ -220,14 +230,18 @@ function formerClusterText(backups: readonly BackupInfo[]): string {
 }
 
 /** Returns the run that is due. Any number of missed runs collapse into one. */
-function dueRun({ schedule, runs }: ObservedSchedule): number | undefined {
+function dueRun({ schedule, runs }: ObservedSchedule, backups: readonly BackupInfo[]): number | undefined {
   const { suspend, immediate } = schedule.spec;
   if (suspend === true || runs.fault !== undefined) return undefined;
   const before = parseTime(schedule.status.lastScheduleTime ?? "");
   const { createdAt } = schedule;
   // The backup's name is derived from this time, so the current time would give a later reconcile a different name.
   if (before === undefined && immediate === true) return Math.max(createdAt, runs.last ?? createdAt);
-  return runs.last !== undefined && runs.last > (before ?? createdAt) ? runs.last : undefined;
+  if (runs.last !== undefined && runs.last > (before ?? createdAt)) return runs.last;
+  if (before === undefined || immediate !== true || schedule.status.lastSuccessfulTime !== undefined) return undefined;
+  // The first backup is repeated once its mistake has been corrected, under the name of the next minute.
+  const last = backups.find(({ name }) => name === backupName(schedule, before));
+  return last !== undefined && isMistake(last, schedule) ? before + MINUTE_MS : undefined;
 }
 
 /** Names a scheduled backup after the time of its run, so that a retry cannot create a second backup. */
