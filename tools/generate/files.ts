@@ -134,6 +134,8 @@ function keepable(crd: string): string {
       "    helm.sh/resource-policy: keep",
       // Argo CD honors Helm's annotation when it deletes an Application, but not when it prunes.
       "    argocd.argoproj.io/sync-options: Delete=false,Prune=false",
+      // Without this, an object that is kept after `crds.install: false` leaves the Application OutOfSync.
+      "    argocd.argoproj.io/compare-options: IgnoreExtraneous",
       "  {{- end }}",
       "  name: ",
     ].join("\n"),

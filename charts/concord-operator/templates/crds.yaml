@@ -7,6 +7,7 @@ metadata:
   annotations:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Delete=false,Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
   {{- end }}
   name: concordclusters.concord.io
 spec:
@@ -1781,6 +1782,7 @@ metadata:
   annotations:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Delete=false,Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
   {{- end }}
   name: concordbackups.concord.io
 spec:
@@ -2151,6 +2153,7 @@ metadata:
   annotations:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Delete=false,Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
   {{- end }}
   name: concordbackupschedules.concord.io
 spec:
@@ -2485,6 +2488,7 @@ metadata:
   annotations:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Delete=false,Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
   {{- end }}
   name: concordoperations.concord.io
 spec:
@@ -2935,6 +2939,7 @@ metadata:
   annotations:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Delete=false,Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
   {{- end }}
   name: concordusers.concord.io
 spec:
@@ -3223,6 +3228,7 @@ metadata:
   annotations:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Delete=false,Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
   {{- end }}
   name: concordtenants.concord.io
 spec:
@@ -3419,6 +3425,7 @@ metadata:
   annotations:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Delete=false,Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
   {{- end }}
   name: deletion-protection.concord.io
 spec:
@@ -3452,6 +3459,7 @@ metadata:
   annotations:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Delete=false,Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
   {{- end }}
   name: deletion-protection.concord.io
 spec:
