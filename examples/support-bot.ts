@@ -1,5 +1,5 @@
 import { createOpenAICompatible } from "@ai-sdk/openai-compatible";
-import { streamText } from "ai";
+import { isStepCount, jsonSchema, streamText, tool } from "ai";
 import { connect } from "concord-kv/hub";
 
 const { HUB_URL = "http://127.0.0.1:8480", HUB_TOKEN, MODEL_URL = "", MODEL_KEY = "", MODEL = "" } = process.env;
@@ -10,17 +10,13 @@ await hub.receive(
   "support-bot",
   async (turn) => {
     const messages = await turn.modelMessages({ limit: 20 });
-    const { stream } = streamText({ model, messages, abortSignal: turn.signal });
-    await turn.reply(stream, { format: "markdown" });
+    const callHuman = tool({
+      description: "Hands the chat to a human. Call it when the customer asks for a human, a person or an agent",
+      inputSchema: jsonSchema({ type: "object", properties: {} }),
+      execute: () => turn.handOver().then(() => "A colleague has been told, and will reply here"),
+    });
+    const options = { tools: { callHuman }, stopWhen: isStepCount(3), abortSignal: turn.signal };
+    await turn.reply(streamText({ model, messages, ...options }).stream, { format: "markdown" });
   },
-  {
-    groups: "addressed", // Answers in a group only when it is addressed.
-    silenceMs: 30 * 60_000, // Stays silent after a human's reply.
-    loopLimit: 10, // Stops answering another machine.
-    wholeAnswers: true, // Sends no answer that was cut off.
-    repeatTools: false, // Retries no turn that has called a tool.
-    outageMs: 10 * 60_000, // Waits for a model that is down.
-    handOver: true, // Tells a human when a turn fails for good.
-    fallbackText: "Sorry, I cannot answer that right now. A colleague will reply here.",
-  },
+  { preset: "support", fallbackText: "Sorry, I cannot answer that right now. A colleague will reply here." },
 );

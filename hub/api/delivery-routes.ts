@@ -32,6 +32,9 @@ export const DELIVERY_ROUTES: readonly Route[] = [
       addMessages(call, async (given, idempotencyKey) => {
         call.access.checkAccounts(call.admission, namesIn(given, "account"));
         await checkCampaigns(call, given);
+        await call.delivery.copyUploads(given, (person) =>
+          (["read", "write"] as const).some((verb) => call.admission.caller.may(verb, personKey(person))),
+        );
         const { traceparent } = call.exchange.observation;
         const caller = callerKey(call.admission.caller);
         return call.delivery.send(given, { idempotencyKey, traceparent, caller, isBatch: given[0] !== call.body });
@@ -234,6 +237,15 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     summary: "Ends an attempt, so that the turn is retried",
     body: turns.FailRequest,
     handle: ({ delivery, names, body }) => delivery.turns.fail(names.name, body),
+  }),
+  route({
+    id: "handOver",
+    path: `${ENDPOINT}/handover`,
+    ...WORKS,
+    summary: "Hands the person of a turn to a human. The turn can still reply",
+    body: turns.HandOverRequest,
+    handle: ({ delivery, access, admission, names, body }) =>
+      access.audited(admission, () => delivery.turns.handOver(names.name, body), targetOf(names)),
   }),
   route({
     id: "reply",

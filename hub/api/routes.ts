@@ -1,10 +1,11 @@
 import { Type } from "typebox";
 import { ConcordError } from "../../common/errors.ts";
-import { Identity, PersonToken, TokenRequest } from "../history/model/access-schema.ts";
+import { PersonToken, TokenRequest } from "../history/model/access-schema.ts";
 import type { ErasureReport } from "../history/model/backend.ts";
 import { checked, checkedName } from "../history/model/input.ts";
 import { LIMITS } from "../history/model/limits.ts";
 import * as schema from "../history/model/schema.ts";
+import { isNotFound } from "../history/storage/attachments.ts";
 import type { Admission } from "./access/access.ts";
 import { reaches, withinOf } from "./access/narrow-tokens.ts";
 import { addMessages, addsMessages, withMembers } from "./messages/batches.ts";
@@ -18,6 +19,7 @@ import { readInteger } from "./parameters.ts";
 import { CAMPAIGN_ROUTES } from "./outgoing/campaign-routes.ts";
 import { CANCEL_ROUTES } from "./outgoing/cancel-routes.ts";
 import { TEMPLATE_ROUTES } from "./outgoing/template-routes.ts";
+import { IDENTITY_ROUTES } from "./people/identity-routes.ts";
 import { DIRECTORY_ROUTES } from "./people/directory-routes.ts";
 import { coveringOf, LINK_ROUTES } from "./people/link-routes.ts";
 import { SIGN_IN_ROUTES } from "./people/sign-in-routes.ts";
@@ -232,7 +234,12 @@ export const ROUTES: readonly Route[] = [
     response: { [BYTES_TYPE]: BYTES, "*/*": BYTES },
     responseHeaders: { "Concord-File": "The attachment's `id`, `name`, `type` and `bytes` as percent-encoded JSON." },
     async handle({ engine, admission, exchange, names }) {
-      const { content, ...file } = await engine.download(names.person, names.id, withinOf(admission.caller));
+      const from = (person: string) => engine.download(person, names.id, withinOf(admission.caller));
+      // A read by a phone number passes over a history that has only uploads, where this file may be.
+      const bare = admission.others?.find((person) => !person.includes(":"));
+      const { content, ...file } = await from(names.person).catch((error: unknown) =>
+        bare !== undefined && isNotFound(error) ? from(bare) : Promise.reject(error as Error),
+      );
       await exchange.download(content, file);
     },
   }),
@@ -334,16 +341,7 @@ export const ROUTES: readonly Route[] = [
       return access.createToken(admission, checkedName("person", names.person), checked("body", TokenRequest, body));
     },
   }),
-  route({
-    id: "me",
-    method: "GET",
-    path: "/v1/me",
-    permission: "any",
-    priority: "read",
-    summary: "Describes the caller's token",
-    response: json(Identity),
-    handle: ({ access, admission }) => access.identity(admission),
-  }),
+  ...IDENTITY_ROUTES,
   route({
     id: "pseudonym",
     method: "GET",

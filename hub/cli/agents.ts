@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { Command } from "commander";
 import { creating, withAdmin } from "../../node/cli/access.ts";
-import type { CommandIo, OutputFormat } from "../../node/cli/context.ts";
+import { type ClientOptions, type CommandIo, type OutputFormat, withStore } from "../../node/cli/context.ts";
 import { addOutputOption, print } from "../../node/cli/output.ts";
 import { ADVISED_PASSWORD_LENGTH, readNewPassword } from "../../node/cli/password-input.ts";
 import type { AccessClient } from "../../node/client/access-client.ts";
@@ -10,6 +10,7 @@ import type { Permission, UserInfo } from "../../node/contract/access.ts";
 import { RootTokenFile } from "../../node/storage/root-token-file.ts";
 import { ConcordError, usageError } from "../../common/errors.ts";
 import { accountKey, AGENT_KEY, personKey } from "../api/access/caller.ts";
+import { REMOVED_AGENTS } from "../delivery/agents.ts";
 import type { StoreSettings } from "../store.ts";
 import { clusterOptions } from "./cluster-options.ts";
 import { DATA_DIR_DEFAULT, option, repeatable, TEXT } from "./options.ts";
@@ -51,12 +52,20 @@ export function registerAgents(hub: Command, io: CommandIo): void {
       report(flags, await access.putUser(name, user, { ifEpoch: epoch }), "Changed the password of");
     }),
   );
-  command("remove <name>", "remove an agent, and end their sessions").action((name: string, flags: Flags) =>
-    atStore(flags, async (access) => {
-      const user = await access.deleteUser((await agentNamed(access, name)).name);
-      await access.deleteRole(roleOf(name));
-      report(flags, user, "Removed");
-    }),
+  command("remove <name>", "remove an agent, end their sessions and unassign their customers").action(
+    (name: string, flags: Flags) =>
+      atStore(flags, async (access) => {
+        await agentNamed(access, name);
+        const { permissions } = await access.role(roleOf(name));
+        const signIn =
+          permissions.find(({ keyText }) => keyText?.endsWith(AGENT_KEY) === true)?.keyText ?? `hub/${AGENT_KEY}`;
+        // This comes first, so that the command can be repeated if it is interrupted.
+        const key = `${signIn.slice(0, -AGENT_KEY.length)}data/${REMOVED_AGENTS}${name}`;
+        await withStore(clientOptionsOf(flags), (store) => store.put(key, ""));
+        const user = await access.deleteUser(name);
+        await access.deleteRole(roleOf(name));
+        report(flags, user, "Removed");
+      }),
   );
   command("list", "list the agents").action(async (flags: Flags) => {
     const agents = (await atStore(flags, (access) => access.users())).filter(isAgent);
@@ -85,7 +94,10 @@ async function newPassword(io: CommandIo, name: string): Promise<string> {
   throw usageError(`The password is too easy to guess. Use at least ${ADVISED_PASSWORD_LENGTH} characters`);
 }
 
-function atStore<Result>(flags: Flags, use: (access: AccessClient) => Promise<Result>): Promise<Result> {
+const atStore = <Result>(flags: Flags, use: (access: AccessClient) => Promise<Result>): Promise<Result> =>
+  withAdmin(clientOptionsOf(flags), ({ access }) => use(access));
+
+function clientOptionsOf(flags: Flags): ClientOptions {
   const { dataDir, endpoints, storeCacert: cacert = "", storeCert: cert = "", storeKey: key = "", output } = flags;
   const socket = resolve(dataDir, "concord.sock");
   if (endpoints === undefined && !existsSync(socket))
@@ -93,5 +105,5 @@ function atStore<Result>(flags: Flags, use: (access: AccessClient) => Promise<Re
   const tokenFile = endpoints === undefined ? new RootTokenFile(join(dataDir, "store")).path : flags.tokenFile;
   const credentials = tokenFile === undefined ? undefined : { tokenFile };
   const options = { endpoints: endpoints?.join() ?? `unix://${socket}`, cacert, cert, key, credentials, output };
-  return withAdmin({ ...options, timeout: "5s" }, ({ access }) => use(access));
+  return { ...options, timeout: "5s" };
 }

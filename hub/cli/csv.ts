@@ -9,6 +9,7 @@ import { escapeControls, formatResult, warnOfMissing } from "./format.ts";
 export interface ResultFlags {
   readonly output: "text" | "json" | "csv";
   readonly delimiter?: string;
+  readonly decimalComma?: boolean;
 }
 
 const CHUNK_CHARACTERS = 65_536;
@@ -29,10 +30,11 @@ export const needsApostrophe = (text: string): boolean =>
   /^\s*(true|false)\s*$/i.test(text) ||
   (/\d/.test(text) && !/\p{L}/u.test(text.replace(NUMERIC_WORDS, "")));
 
-function cellOf(value: unknown, type: string): string {
+function cellOf(value: unknown, type: string, decimalComma = false): string {
   if (value === null || value === undefined) return "";
   const text = typeof value === "string" ? value : JSON.stringify(value);
-  if (typeof value === "number" && (!Number.isInteger(value) || Math.abs(value) < 10 ** PRECISE_DIGITS)) return text;
+  if (typeof value === "number" && (!Number.isInteger(value) || Math.abs(value) < 10 ** PRECISE_DIGITS))
+    return decimalComma && text.includes(".") ? `"${text.replace(".", ",")}"` : text;
   if (typeof value === "boolean" || /^(DATE|TIME[\w ]*)$/.test(type)) return text;
   const safe = text.replace(/\r\n?/g, "\n").replace(/[^\t]+/g, escapeControls);
   const marked = safe.replace(INNER_FORMULA, "'");
@@ -40,10 +42,10 @@ function cellOf(value: unknown, type: string): string {
 }
 
 /** Yields the file in pieces. Without the byte order mark, Excel reads UTF-8 as a local code page. */
-export function* csvOf({ columns, rows }: SqlResult, delimiter = ","): Generator<string> {
+export function* csvOf({ columns, rows }: SqlResult, delimiter = ",", decimalComma = false): Generator<string> {
   let chunk = `\ufeff${columns.map(({ name }) => cellOf(name, "VARCHAR")).join(delimiter)}\r\n`;
   for (const row of rows) {
-    chunk += `${columns.map(({ name, type }) => cellOf(row[name], type)).join(delimiter)}\r\n`;
+    chunk += `${columns.map(({ name, type }) => cellOf(row[name], type, decimalComma)).join(delimiter)}\r\n`;
     if (chunk.length < CHUNK_CHARACTERS) continue;
     yield chunk;
     chunk = "";
@@ -53,17 +55,19 @@ export function* csvOf({ columns, rows }: SqlResult, delimiter = ","): Generator
 
 export function withCsvOutput(command: Command): Command {
   command.options.find(({ long }) => long === "--output")?.choices(["text", "json", "csv"]);
-  return command.addOption(new Option("--delimiter <character>", "with -o csv: between cells").choices([",", ";"]));
+  return command
+    .addOption(new Option("--delimiter <character>", "with -o csv: between cells").choices([",", ";"]))
+    .option("--decimal-comma", "with -o csv: write 1.5 as 1,5");
 }
 
 export async function printResult(
   io: StreamingIo,
   result: SqlResult,
-  { output, delimiter }: ResultFlags,
+  { output, delimiter, decimalComma }: ResultFlags,
 ): Promise<void> {
   if (output !== "csv") print(io, output, result, () => formatResult(result));
   else
-    for (const chunk of csvOf(result, delimiter)) {
+    for (const chunk of csvOf(result, delimiter, decimalComma)) {
       // Write bytes, because `stdout` would escape the carriage returns in a string.
       io.stdout(Buffer.from(chunk));
       await io.drained();

@@ -118,7 +118,7 @@ export function formatErasure(report: ErasureReport): string {
 export function formatMatches({ person, found, others }: ErasureReport, done: "erased" | "exported"): string {
   const [name, ...names] = [person, ...others].map((each) => `"${oneLine(each)}"`);
   if (found)
-    return `Other histories are linked or have this address, and were not ${done}: ${names.join(", ")}. Use their names\n`;
+    return `Other histories are linked or have this address, and were not ${done}: ${names.join(", ")}. To include them, repeat the command with each of these names\n`;
   return names.length > 0
     ? `Nothing was ${done}: ${name} fits several people. Use an exact name: ${names.join(", ")}\n`
     : `Nothing was ${done}: there is no such person as ${name}. Check the name, or use a number with its plus sign\n`;

@@ -11,18 +11,19 @@ async function outcomeOf(stream: AsyncIterable<unknown> | Iterable<unknown>, mus
   const answer = new Answer({ mustBeWhole, toolCalled: () => undefined, failedForGood: () => (failure = "final") });
   try {
     const streamed = (await Array.fromAsync(answer.read(stream))).join("");
-    return `${answer.flaw ? "reported" : "sent"}: ${answer.isRewritten ? answer.text : streamed}`;
+    return `${answer.flaw ? "reported" : "sent"}: ${streamed}`;
   } catch (error) {
     return `${failure}: ${(error as Error).message}`;
   }
 }
 
 const BROKEN = /^retried: .*aborted or has failed/;
+const DOUBTFUL = /^reported: 12$/;
 const FILTERED = /^final: .*refused or filtered/;
 const AFTER_TOOL = /^final: .*stopWhen/;
 const tools = { refund: tool({ inputSchema: jsonSchema({ type: "object" }), execute: () => "ok" }) };
 const quiet = { prompt: "Hi", tools, onError: () => undefined };
-const headers = (ms: number) => ({ "retry-after-ms": String(ms) });
+const headers = { "retry-after-ms": "0" };
 
 const says = (content: string) => ({ choices: [{ index: 0, delta: { content } }] });
 const ends = (finish_reason: string) => ({ choices: [{ index: 0, delta: {}, finish_reason }] });
@@ -34,7 +35,7 @@ const FAILS = { error: { message: "Overloaded" } };
 /** Runs the AI SDK against a provider that responds to each call with the next list of chunks. */
 function throughSdk(calls: object[][], options: object = {}) {
   const events = () => calls.shift()!.map((chunk) => `data: ${JSON.stringify(chunk)}\n\n`);
-  const fetch = () => Promise.resolve(new Response(events().join(""), { headers: headers(0) }));
+  const fetch = () => Promise.resolve(new Response(events().join(""), { headers }));
   const model = createOpenAICompatible({ name: "model", baseURL: "http://127.0.0.1", fetch })("model");
   return streamText({ model, ...quiet, ...options }).stream;
 }
@@ -50,7 +51,9 @@ describe.each([
     ["the limit before any text", [ends("length")], /^retried: .*limit of tokens/],
     ["a filter", [says("The"), ends("content_filter")], FILTERED],
     ["a refusal", [{ choices: [{ delta: { refusal: "No" } }] }, ends("stop")], FILTERED],
+    ["a provider that breaks off", [says("12"), ends("insufficient_system_resource")], DOUBTFUL],
     ["a closed connection", [says("The total is 12")], /^retried: /],
+    ["a full context", [says("12"), ends("model_length")], DOUBTFUL],
     ["no text", [says(" "), ends("stop")], /^retried: .*without text/],
     ["only a tool call", [CALL, ends("tool_calls")], AFTER_TOOL],
     ["a tool call after text", [says("One moment"), CALL, ends("tool_calls")], /^reported: One moment$/],
@@ -61,6 +64,10 @@ describe.each([
   test("with wholeAnswers, an answer that would be reported fails for good", async () => {
     expect(await outcomeOf(streamOf([says("12"), ends("length")]), true)).toMatch(/^final: .*limit of tokens/);
     expect(await outcomeOf(streamOf([says("One moment"), CALL, ends("tool_calls")]), true)).toMatch(AFTER_TOOL);
+    expect(await outcomeOf(streamOf([says("12"), ends("model_length")]), true)).toMatch(/^final: .*limit of tokens/);
+    for (const end of [[ends("abort")], [ends("insufficient_system_resource")], []])
+      expect(await outcomeOf(streamOf([says("12"), ...end]), true)).toMatch(/^retried: /);
+    expect(await outcomeOf(streamOf([says("Yes"), ends("eos")]), true)).toBe("sent: Yes");
   });
 });
 
@@ -73,8 +80,7 @@ describe("the steps of the AI SDK", () => {
   test.each([
     ["are paragraphs", [first, whole], /^sent: One moment.\n\n45 EUR is sent$/],
     ["may not end empty after a tool", [first.slice(1), [ends("stop")]], AFTER_TOOL],
-    ["lose the text of a repeated call", [half, half, whole], /^sent: 45 EUR is sent$/],
-    ["keep the text of an earlier step", [first, half, whole], /^sent: One moment.\n\n45 EUR is sent$/],
+    ["report a call that may have been repeated", [half, whole], /^reported: 40 EUR was\n\n45 EUR is sent$/],
   ])("%s", async (_, calls, expected) => {
     expect(await outcomeOf(throughSdk([...calls], { stopWhen: isStepCount(5), streamRetries: 2 }))).toMatch(expected);
   });
@@ -89,25 +95,23 @@ describe("the steps of the AI SDK", () => {
     finishReason: { unified },
     usage: { inputTokens: {}, outputTokens: {} },
   });
-  const error = { type: "error", error: new Error("Overloaded") };
+  const search = { toolCallId: "s", toolName: "search", providerExecuted: true, dynamic: true };
+  const searched = [
+    { type: "tool-call", input: "{}", ...search },
+    { type: "tool-result", result: "9 to 5", ...search },
+  ];
   test.each([
     ["join the blocks of one call", [[...block("0", "A "), ...block("1", "quote"), finish("stop")]], /^sent: A quote$/],
     [
-      "lose a repeated call whose ids differ",
-      [
-        [...text("a", "40"), error],
-        [...block("b", "45"), finish("stop")],
-      ],
-      /^sent: 45$/,
+      "separate the texts around a provider's own tool",
+      [[...block("0", "Let me check."), ...searched, ...block("1", "## Hours"), finish("stop")]],
+      /^sent: Let me check.\n\n## Hours$/,
     ],
-    ["fail without a finish", [text("0", "12")], BROKEN],
-    ["fail if they are interrupted", [[...block("0", "12"), finish("interrupted")]], BROKEN],
+    ["are doubtful without a finish", [text("0", "12")], DOUBTFUL],
+    ["are doubtful if they are interrupted", [[...block("0", "12"), finish("interrupted")]], DOUBTFUL],
   ])("%s", async (_, calls, expected) => {
-    const doStream = calls.map((parts) => ({
-      stream: ReadableStream.from(parts as never[]),
-      response: { headers: headers(1200) },
-    }));
-    const { stream } = streamText({ model: new MockLanguageModelV4({ doStream }), ...quiet, streamRetries: 1 });
+    const doStream = calls.map((parts) => ({ stream: ReadableStream.from(parts as never[]) }));
+    const { stream } = streamText({ model: new MockLanguageModelV4({ doStream }), ...quiet });
     expect(await outcomeOf(stream)).toMatch(expected);
   });
 });

@@ -303,6 +303,11 @@ export class Hub extends HistoryMethods {
     return this.#call("POST", `${ENDPOINT}/fail`, { name: endpoint }, request, "repeatable", options);
   }
 
+  /** Hands the person of a turn to a human. The turn can still reply. */
+  handOver(endpoint: string, request: turns.HandOverRequest, options?: CallOptions): Promise<void> {
+    return this.#call("POST", `${ENDPOINT}/handover`, { name: endpoint }, request, "repeatable", options);
+  }
+
   /** Answers a turn. Each `index` is sent once. */
   reply(endpoint: string, request: turns.ReplyRequest, options?: CallOptions): Promise<schema.Message> {
     return this.#call("POST", `${ENDPOINT}/reply`, { name: endpoint }, request, "repeatable", options);

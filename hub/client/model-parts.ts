@@ -8,7 +8,6 @@ export interface ModelPart {
   readonly error?: unknown;
   readonly finishReason?: string;
   readonly rawFinishReason?: string;
-  readonly performance?: { readonly responseTimeMs?: number };
 }
 
 /** A response of OpenAI's Responses API, or the metadata of LangChain's message. */
@@ -25,19 +24,29 @@ interface Chunk extends ModelPart, Delta {
 }
 
 /** Each of LangChain's providers has its own name for the finish reason. */
-const REASONS = "normalized_finish_reason finish_reason stop_reason finishReason stopReason done_reason".split(" ");
+const REASONS = "finish_reason stop_reason finishReason stopReason done_reason".split(" ");
 
 const reasonOf = ({ status, incomplete_details: details }: Outcome): string | undefined =>
   status === "incomplete" ? (details?.reason ?? "interrupted") : status === "completed" ? "stop" : undefined;
 
 /** @param mustFinish - whether the library ends every whole answer with a reason */
-function* partsOfDelta(delta: Delta, reason: string | undefined, mustFinish: boolean): Generator<ModelPart> {
+function* partsOfDelta(
+  delta: Delta,
+  reason: string | undefined,
+  mustFinish: boolean,
+  raw = reason,
+): Generator<ModelPart> {
   const isTool = (delta.tool_calls?.length ?? 0) > 0;
   const finishReason = (delta.refusal ?? "") === "" ? (reason ?? "") : "refusal";
   if (mustFinish && (isTool || (delta.content ?? "") !== "")) yield { type: "start-step" };
   yield { type: "text-delta", text: delta.content };
   if (isTool) yield { type: "tool-call" };
-  if (finishReason !== "") yield { type: finishReason.startsWith("tool") ? "finish-step" : "finish", finishReason };
+  if (finishReason !== "")
+    yield {
+      type: finishReason.startsWith("tool") ? "finish-step" : "finish",
+      finishReason,
+      rawFinishReason: raw ?? finishReason,
+    };
 }
 
 export function partsOf(given: unknown): Iterable<ModelPart> {
@@ -50,9 +59,10 @@ export function partsOf(given: unknown): Iterable<ModelPart> {
   }
   if (type === "ai") {
     const signs = { ...chunk.additional_kwargs, ...chunk.response_metadata } as Outcome;
-    const reason = REASONS.map((name) => signs[name]).find(Boolean) ?? reasonOf(signs);
+    const raw = REASONS.map((name) => signs[name]).find(Boolean) ?? reasonOf(signs);
+    const reason = signs["normalized_finish_reason"] ?? raw;
     const delta = { content: chunk.text, refusal: signs["refusal"], tool_calls: chunk.tool_calls };
-    return partsOfDelta(delta, reason, /^(openai|anthropic)$/.test(signs["model_provider"] ?? ""));
+    return partsOfDelta(delta, reason, /^(openai|anthropic)$/.test(signs["model_provider"] ?? ""), raw);
   }
   if (type === "response.failed" || (type === "error" && !("error" in chunk)))
     return [{ type: "error", error: new Error(chunk.message ?? response.error?.message ?? "The model has failed") }];

@@ -7,6 +7,7 @@ import { NEXT_DEFAULTS, TURN_BATCH, TURN_RULES } from "../delivery/turn-limits.t
 import { onAbort } from "../history/client/remote-attempt.ts";
 import { pauseMs } from "../history/client/remote-connection.ts";
 import type { Hub } from "./hub.ts";
+import { describe } from "./model-errors.ts";
 import { type AnswerOptions, Attempt, type Turn } from "./turn.ts";
 
 /** The turn is finished when the result has settled. It is retried if the handler throws. */
@@ -14,6 +15,8 @@ export type TurnHandler = (turn: Turn) => unknown;
 
 export interface ReceiveOptions
   extends AnswerOptions, Omit<NextRequest, "limit" | "waitMs">, Pick<EndpointRequest, "conversations"> {
+  /** `support` sets the options that a shop's bot needs, except `fallbackText`. Options that you set take precedence. */
+  readonly preset?: keyof typeof PRESETS | undefined;
   /** Stops the worker. Running turns get 5 seconds to finish, and then go to another worker. */
   readonly signal?: AbortSignal | undefined;
   /** The most turns that this worker runs at once. @default 100 */
@@ -32,7 +35,27 @@ interface Runtime {
 
 /** The options that are passed on to the hub. */
 const TERMS = ["quietMs", "timeoutMs", "attempts", "leaseMs", ...TURN_RULES] as const;
-const OPTIONS = ["signal", "concurrency", ...TERMS, "wholeAnswers", "repeatTools", "conversations", "onError"];
+const OPTIONS = [
+  "preset",
+  "signal",
+  "concurrency",
+  ...TERMS,
+  "wholeAnswers",
+  "repeatTools",
+  "conversations",
+  "onError",
+];
+const PRESETS = {
+  support: {
+    groups: "addressed",
+    silenceMs: 30 * 60_000,
+    loopLimit: 10,
+    wholeAnswers: true,
+    repeatTools: false,
+    outageMs: 10 * 60_000,
+    handOver: true,
+  },
+} as const;
 const CONCURRENCY = 100;
 /** How long confirmations are gathered. It delays only a next turn of the same person. */
 const CONFIRM_MS = 25;
@@ -53,7 +76,15 @@ export async function receive(hub: Hub, name: string, handler: TurnHandler, opti
   if (typeof handler !== "function") throw invalidArgument("handler is not a function. Pass one that takes a turn");
   const hooks = (globalThis as Runtime).process?.getBuiltinModule?.("node:async_hooks");
   storage ??= hooks && new hooks.AsyncLocalStorage();
-  await new Worker(hub, name, handler, options ?? {}).run();
+  await new Worker(hub, name, handler, withPreset(options ?? {})).run();
+}
+
+function withPreset(options: ReceiveOptions): ReceiveOptions {
+  const { preset } = options;
+  if (preset === undefined) return options;
+  if (!Object.hasOwn(PRESETS, preset)) throw invalidArgument(`preset is ${JSON.stringify(preset)}, expected "support"`);
+  const given = Object.entries(options).filter(([, value]) => value !== undefined);
+  return { ...PRESETS[preset], ...Object.fromEntries(given) };
 }
 
 /** Takes the turns of one endpoint, runs their handlers, and keeps their leases meanwhile. */
@@ -169,7 +200,7 @@ class Worker {
       () => end() && this.#confirm(turn.lease),
       (error: unknown) => {
         if (!end()) return;
-        attempt.abort(error);
+        attempt.fail(error);
         this.#track(this.#fail(attempt, describe(error)));
         this.#report(error, turn);
       },
@@ -256,9 +287,3 @@ class Worker {
 }
 
 const lostLease = (): ConcordError => new ConcordError("CONCORD_LEASE_NOT_FOUND", "The turn's lease has ended");
-
-function describe(error: unknown): string {
-  const { message, cause } = Object(error) as { message?: unknown; cause?: unknown };
-  const text = typeof message === "string" ? message : Object(error) === error ? "An object was thrown" : String(error);
-  return (cause instanceof Error ? `${text} (${cause.message})` : text).slice(0, 1000).toWellFormed();
-}

@@ -1,9 +1,10 @@
 import { ignore } from "../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../common/errors.ts";
-import type { ContextRequest, LeasedTurn, ReplyRequest } from "../delivery/turn-schema.ts";
+import type { ContextRequest, LeasedTurn, ReplyRequest, TurnRules } from "../delivery/turn-schema.ts";
 import { pumpChunks } from "../history/client/stream.ts";
 import type { Message } from "../history/model/schema.ts";
 import { Answer } from "./answer.ts";
+import { isRejectedRequest } from "./model-errors.ts";
 import type { Hub } from "./hub.ts";
 
 /** The fields of a send request that a reply can have. */
@@ -15,7 +16,7 @@ export type ReplyStream = AsyncIterable<string | object> | (Iterable<string | ob
 /** The options of `receive` that concern a model's stream. */
 export interface AnswerOptions {
   /**
-   * Sets a turn aside if its stream stops at the limit of tokens or at a tool call. Otherwise, its text is sent.
+   * Sends no answer that has broken off, or has stopped at the limit of tokens or at a tool call.
    * @default false
    */
   readonly wholeAnswers?: boolean | undefined;
@@ -50,6 +51,8 @@ export interface Turn extends Readonly<LeasedTurn> {
    * resolves with that message and sends nothing. An empty string sends nothing either.
    */
   readonly reply: (content: Reply, options?: ReplyOptions) => Promise<Message | undefined>;
+  /** Hands the person to a human, who is alerted. This turn can still reply, but no later one starts. */
+  readonly handOver: () => Promise<void>;
   /** Returns the conversation for a model, oldest first. It ends with the turn's messages and their pictures. */
   readonly modelMessages: (options?: Omit<ContextRequest, "lease">) => Promise<ModelMessage[]>;
 }
@@ -69,6 +72,9 @@ export class Attempt {
   isFinal = false;
   readonly #onError: (error: unknown) => void;
   readonly #options: AnswerOptions;
+  /** Without a fallback, a handler may rely on its last attempt to apologize. */
+  readonly #hasFallback: boolean;
+  #hasPictures: boolean;
   readonly #hub: Hub;
   readonly #endpoint: string;
   readonly #controller = new AbortController();
@@ -84,8 +90,10 @@ export class Attempt {
     endpoint: string,
     leased: LeasedTurn,
     onError: (error: unknown) => void,
-    options: AnswerOptions,
+    options: AnswerOptions & Pick<TurnRules, "fallbackText" | "handOver">,
   ) {
+    this.#hasFallback = options.fallbackText !== undefined || options.handOver === true;
+    this.#hasPictures = leased.attempt === 1 && leased.messages.some(({ files }) => files !== undefined);
     this.#onError = onError;
     this.#options = options;
     this.#hub = hub;
@@ -94,12 +102,19 @@ export class Attempt {
       ...leased,
       signal: this.#controller.signal,
       reply: (content, options) => this.#enqueue(() => this.#reply(content, options)),
+      handOver: () => this.#checked(hub.handOver(endpoint, { lease: leased.lease }, { signal: this.turn.signal })),
       modelMessages: (options) => this.#modelMessages(options),
     };
   }
 
   abort(reason: unknown): void {
     this.#controller.abort(reason);
+  }
+
+  /** Ends the attempt with its handler's error. A request that the model has rejected is retried only without pictures. */
+  fail(error: unknown): void {
+    this.isFinal ||= this.#hasFallback && !this.#hasPictures && isRejectedRequest(error);
+    this.abort(error);
   }
 
   /** Rejects if the last reply fails, so that a handler which ignores the error cannot leave the person unanswered. */
@@ -119,6 +134,7 @@ export class Attempt {
     if (typeof (options ?? {}) !== "object")
       throw invalidArgument("modelMessages takes options, such as { limit: 20 }");
     const { items } = await this.#checked(this.#hub.context(this.#endpoint, { ...options, lease }, { signal }));
+    this.#hasPictures = items.some(({ pictures }) => pictures !== undefined);
     return items.flatMap(({ role, text, pictures }): ModelMessage[] => {
       // The AI SDK takes instructions only from the program, and rejects a system message in the conversation.
       if (role === "system") return [];
@@ -160,11 +176,10 @@ export class Attempt {
     const answer = new Answer({
       mustBeWhole: this.#options.wholeAnswers === true,
       toolCalled: () => this.#toolCalled(),
-      failedForGood: () => (this.isFinal = true),
+      failedForGood: () => (this.isFinal ||= this.#hasFallback || this.#options.wholeAnswers === true),
     });
     let stored: Message | undefined;
     const write = async (delta: string, offset: number, isLast: boolean): Promise<void> => {
-      if (answer.isRewritten) return;
       const status = isLast ? "complete" : "open";
       stored = await this.#post(
         offset === 0 ? { ...fields, text: delta, status } : { delta, offset, ...(isLast && { status }) },
@@ -177,8 +192,6 @@ export class Attempt {
       if (stored === undefined || stored.status === "open") throw error;
       return stored;
     }
-    // Opening a reply again replaces its text.
-    if (answer.isRewritten) stored = await this.#post({ ...fields, text: wellFormed(answer.text), status: "open" });
     if (stored === undefined || stored.status === "open") stored = await this.#post({ status: "complete" });
     if (answer.flaw !== undefined) this.#onError(answer.flaw);
     return stored;

@@ -2,7 +2,7 @@
 // until every registered hub has it.
 
 /** The level that the hubs of each release register. A release needs a new level only if it adds a feature. */
-export const FEATURE_LEVELS = { "0.3.0": 1, "0.4.0": 2 } as const;
+export const FEATURE_LEVELS = { "0.3.0": 1, "0.4.0": 2, "0.5.0": 3 } as const;
 export type Release = keyof typeof FEATURE_LEVELS;
 
 export const OWN_FEATURE_LEVEL = Math.max(...Object.values(FEATURE_LEVELS));
@@ -55,6 +55,7 @@ const GATES = {
   handlingFilters: { since: "0.4.0", subject: "Listing people with handledBy or heldBy" },
   handoverEvents: { since: "0.4.0", subject: "An endpoint for handovers" },
   followedTypes: { since: "0.4.0", subject: "Following with types" },
+  turnHandovers: { since: "0.5.0", subject: "A handover with only a lease" },
   // The hub works without these during an upgrade.
   parkedMessages: { since: "0.3.0" },
   trackedAttempts: { since: "0.3.0" },

@@ -171,7 +171,7 @@ export type IncomingFile = Pick<MessageFile, "channelId" | "url" | "name" | "typ
 
 type Author = Pick<Message, "sender" | "senderId" | "senderName" | "senderUsername" | "senderLanguage">;
 type Content = Author &
-  Pick<Message, "contacts" | "links" | "order" | "form" | "forwarded" | "mentioned" | "postedBy"> &
+  Pick<Message, "contacts" | "links" | "order" | "form" | "forwarded" | "mentioned" | "postedBy" | "automatic"> &
   Pick<Message, "text" | "choice" | "location" | "reaction" | "thread" | "album" | "native"> & {
     readonly files?: readonly IncomingFile[];
   };

@@ -1,14 +1,36 @@
 import { effect, signal } from "@preact/signals";
 import { useLoad } from "../../common/console/requests/load.ts";
 import { store, stored } from "../../common/console/storage.ts";
+import type { Identity } from "../history/model/access-schema.ts";
 import { call } from "./api.ts";
 
-/** The name that the user has entered in the preferences. */
-export const authorName = signal(stored("localStorage", "author") ?? "");
-effect(() => void store("localStorage", "author", authorName.value || undefined));
+/** A hub without auth has no users, so the browser keeps the name. */
+const browserName = signal(stored("localStorage", "author") ?? "");
+effect(() => void store("localStorage", "author", browserName.value || undefined));
 
-/** Returns the `sender` of replies. The default is the user of the token, so it is empty until that is known. */
-export function useAuthor(): string {
-  const { data } = useLoad((stop) => call<{ user?: string }>("GET", "v1/me", { signal: stop }), []);
-  return authorName.value.trim() || (data === undefined ? "" : (data.user ?? "Agent"));
+const identity = signal<Identity | undefined>(undefined);
+effect(() => void (identity.value && store("sessionStorage", "user", identity.value.user)));
+
+/** Returns the user whose drafts this tab has. It outlasts their session and a reload. */
+export const tabUser = (): string | undefined => stored("sessionStorage", "user");
+
+/** Loads the user who has signed in, and notices when they change their name on another device. */
+export function useIdentity(refreshMs: number): void {
+  useLoad(async (stop) => (identity.value = await call<Identity>("GET", "v1/me", { signal: stop })), [], refreshMs);
+}
+
+/** Returns the name that the user has chosen, which may be empty. */
+export const chosenName = (): string =>
+  identity.value?.user === undefined ? browserName.value : (identity.value.displayName ?? "");
+
+export async function chooseName(displayName: string): Promise<void> {
+  if (identity.value?.user === undefined) browserName.value = displayName;
+  else identity.value = await call<Identity>("PATCH", "v1/me", { body: { displayName } });
+}
+
+/** Returns the `heldBy` of the user's customers and the `sender` of their replies. Both are empty until they are known. */
+export function author(): { readonly me: string; readonly sender: string } {
+  if (identity.value === undefined) return { me: "", sender: "" };
+  const sender = chosenName().trim() || (identity.value.user ?? "Agent");
+  return { me: identity.value.user ?? sender, sender };
 }

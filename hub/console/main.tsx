@@ -3,6 +3,7 @@ import { render, type VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { lostAt } from "../../common/console/requests/connection.ts";
 import { useLoad } from "../../common/console/requests/load.ts";
+import { useSave } from "../../common/console/requests/save.ts";
 import { token } from "../../common/console/requests/token.ts";
 import { Logo } from "../../common/console/brand.tsx";
 import * as chrome from "../../common/console/chrome.tsx";
@@ -12,6 +13,7 @@ import { Icon } from "../../common/console/parts/icon.tsx";
 import { Notices } from "../../common/console/parts/notices.tsx";
 import { Note, State, Tag } from "../../common/console/parts/state.tsx";
 import { route } from "../../common/console/route.ts";
+import { SaveNote } from "../../common/console/saving.tsx";
 import { describeError } from "../../common/console/text/failures.ts";
 import { Loading } from "../../common/console/loading.tsx";
 import type { About } from "../api/about.ts";
@@ -20,7 +22,7 @@ import { Accounts } from "./accounts.tsx";
 import { AlertsButton } from "./alerts/button.tsx";
 import { count, failure } from "./alerts/watch.ts";
 import { call } from "./api.ts";
-import { authorName } from "./author.ts";
+import { chooseName, chosenName, useIdentity } from "./author.ts";
 import { Campaigns } from "./campaigns.tsx";
 import { Endpoints } from "./endpoints.tsx";
 import { pruneDrafts } from "./inbox/drafts.ts";
@@ -80,6 +82,7 @@ function Frame({ about }: { about: About }): VNode {
   const [isOpen, setOpen] = useState(false);
   const { id, Content } = currentPage();
   useLoad(pruneDrafts, [], PRUNE_MS);
+  useIdentity(PRUNE_MS);
   chrome.useFocusOnNavigation(id);
   const links = (): VNode[] =>
     PAGES.map((page) => (
@@ -122,21 +125,7 @@ function Frame({ about }: { about: About }): VNode {
       <nav class="bottom-bar" aria-label="Main pages">
         {links()}
       </nav>
-      {isOpen && (
-        <Dialog title="Preferences" onClose={() => setOpen(false)}>
-          <Field
-            label="Your name"
-            hint="It is stored with your replies. The default is your user name."
-            value={authorName.value}
-            onInput={(text) => (authorName.value = text)}
-          />
-          <chrome.PreferenceFields />
-          <div class="row end">
-            {about.auth === "on" && <button onClick={() => void signOut()}>Sign out</button>}
-            <button class="primary" onClick={() => setOpen(false)} children="Done" />
-          </div>
-        </Dialog>
-      )}
+      {isOpen && <Preferences about={about} onClose={() => setOpen(false)} />}
       {about.auth === "on" && !hasValidToken.value && (
         <Dialog title="Sign in again">
           <p>Your session has ended. Your drafts are kept.</p>
@@ -144,6 +133,31 @@ function Frame({ about }: { about: About }): VNode {
         </Dialog>
       )}
     </div>
+  );
+}
+
+function Preferences({ about, onClose }: { about: About; onClose: () => void }): VNode {
+  const [name, setName] = useState<string>();
+  const saving = useSave();
+  const save = async (): Promise<void> => {
+    if (name === undefined || (await saving.run(() => chooseName(name))).state === "saved") onClose();
+  };
+  // After a failure, the dialog can still be closed.
+  return (
+    <Dialog title="Preferences" onClose={() => (saving.error ? onClose() : void save())}>
+      <Field
+        label="Your name"
+        hint="It is stored with your replies. The default is your user name."
+        value={name ?? chosenName()}
+        onInput={setName}
+      />
+      {saving.error && <SaveNote saving={saving} />}
+      <chrome.PreferenceFields />
+      <div class="row end">
+        {about.auth === "on" && <button onClick={() => void signOut()}>Sign out</button>}
+        <button class="primary" onClick={() => void save()} children="Done" />
+      </div>
+    </Dialog>
   );
 }
 

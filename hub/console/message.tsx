@@ -9,7 +9,7 @@ import { notesOf, quoteOf, textOf } from "../history/client/describe.ts";
 import type { Failure, Message } from "../history/model/schema.ts";
 import { call } from "./api.ts";
 import { Attachment, Link } from "./attachment.tsx";
-import { explain, failureText, isOutgoing, readable } from "./text.ts";
+import { authorText, explain, failureText, isOutgoing, readable } from "./text.ts";
 
 export interface MessageActions {
   /** Lets the viewer press a message's buttons, as the customer. */
@@ -61,7 +61,10 @@ export function Bubble(props: { message: Message; original: Message | undefined 
   const { direction, role, status, reaction, location: place, template, choice, error, sendAt } = message;
   const isScheduled = status === "accepted" && sendAt !== undefined;
   const side = isOutgoing(message) ? "out" : "in";
-  const sender = message.senderName ?? message.sender ?? (direction && (side === "in" ? "Customer" : "Application"));
+  const sender =
+    message.senderName ??
+    message.sender ??
+    (direction === undefined && side === "in" ? undefined : authorText(message));
   const quoted = quoteOf(message, original);
   const quote = quoted === undefined ? "an earlier message" : <q dir="auto">{readable(quoted)}</q>;
   const text = textOf(message);

@@ -44,13 +44,13 @@ interface Result {
 const SQL = `
   with known as (
     select person, conversation, position, time, timezone($zone, time)::date as day, status, coalesce(account, '') as channel,
-      coalesce(direction, case role when 'user' then 'in' when 'assistant' then 'out' end) as side,
-      error ->> 'reason' as reason, bulk is true or sendAt is not null as is_planned
+      case when author = 'customer' then 'in' when author <> 'automatic' and coalesce(direction, role) in ('in', 'out', 'assistant') then 'out' end as side,
+      error ->> 'reason' as reason
     from messages where reason is distinct from 'cancelled' and status <> 'accepted' and role is distinct from 'system'
   ), turns as (
     select *, count(*) filter (side = 'out') over (
       partition by person, conversation order by position rows between unbounded preceding and 1 preceding) as replies
-    from known where side = 'in' or (side = 'out' and status <> 'failed' and not is_planned)
+    from known where side = 'in' or (side = 'out' and status <> 'failed')
   ), waits as (
     select min(time) filter (side = 'in') as asked, min(time) filter (side = 'out') - asked as wait
     from turns group by person, conversation, replies

@@ -10,9 +10,9 @@ import { Note } from "../../common/console/parts/state.tsx";
 import { store, stored } from "../../common/console/storage.ts";
 import { describeError } from "../../common/console/text/failures.ts";
 import { ConcordError } from "../../common/errors.ts";
-import type { Session } from "../history/model/access-schema.ts";
+import type { Identity, Session } from "../history/model/access-schema.ts";
 import { call, rejectedToken } from "./api.ts";
-import { authorName } from "./author.ts";
+import { tabUser } from "./author.ts";
 import { drafts } from "./inbox/drafts.ts";
 
 export const PRINT_ROOT_TOKEN = "cat .concord/hub/store/root-token";
@@ -22,13 +22,17 @@ export const hasValidToken = computed(() => ![undefined, rejectedToken.value].in
 async function signIn(token: string): Promise<void> {
   // `fetch` would reject any other header value with an error that looks like a lost connection.
   if (!/^[!-~]+$/.test(token)) throw new ConcordError("CONCORD_TOKEN_INVALID");
-  await call("GET", "v1/me", { token });
+  const { user } = await call<Identity>("GET", "v1/me", { token });
+  // A tab whose session has ended still has its user's drafts, and their messages in memory.
+  const isOtherUser = tabs.token.peek() !== undefined && tabUser() !== user;
+  if (isOtherUser) drafts.value = [];
   batch(() => {
     tabs.setToken(token);
     rejectedToken.value = undefined;
     generation.value += 1;
   });
   tabs.offerToken(token);
+  if (isOtherUser) location.reload();
 }
 
 async function signInWithPassword(name: string, password: string): Promise<void> {
@@ -41,7 +45,6 @@ async function signInWithPassword(name: string, password: string): Promise<void>
 /** A reload leaves no message in memory for the next user. */
 function forget(): void {
   tabs.setToken(undefined);
-  authorName.value = "";
   drafts.value = [];
   location.reload();
 }

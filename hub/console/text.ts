@@ -1,6 +1,8 @@
+import { clusterTime } from "../../common/console/requests/clock.ts";
 import { link } from "../../common/console/text/address.ts";
 import { visible, visibleLines } from "../../common/console/text/bytes.ts";
 import { previewOf } from "../history/client/describe.ts";
+import { authorOf } from "../history/model/author.ts";
 import type { Failure, Message, PersonInfo } from "../history/model/schema.ts";
 
 type Reason = Failure["reason"];
@@ -36,8 +38,20 @@ export const nameOf = ({ displayName, name }: Pick<PersonInfo, "displayName" | "
 /** Describes a message in one line. */
 export const summary = (message: Message): string => readable(previewOf(message));
 
-export const isOutgoing = ({ direction, role }: Message): boolean =>
-  direction === undefined ? role === "assistant" : direction === "out";
+export const isOutgoing = (message: Message): boolean =>
+  message.direction === undefined ? message.role === "assistant" : authorOf(message) !== "customer";
+
+const AUTHORS = {
+  customer: "Customer",
+  agent: "Colleague",
+  bot: "Bot",
+  automatic: "Automatic",
+  unknown: "Application",
+};
+
+/** Names the kind of a message's author. The API gives every message of a channel a role, which says nothing here. */
+export const authorText = ({ role, ...message }: Message): string =>
+  AUTHORS[authorOf(message.direction === undefined && role !== undefined ? { ...message, role } : message)];
 
 export const isUnsent = ({ status }: Message): boolean => status === "failed" || status === "interrupted";
 
@@ -50,8 +64,15 @@ const PREFIXES: Partial<Record<Message["status"], string>> = {
   open: "Writing",
 };
 
-/** Returns the prefix of a message's preview. `You` is used only for a complete reply that has not failed. */
-export const prefixOf = (last: Message): string => (isOutgoing(last) ? `${PREFIXES[last.status] ?? "You"}: ` : "");
+/** Returns the prefix of a message's preview. It names the author only of a complete reply that has not failed. */
+export function prefixOf(last: Message): string {
+  const author = [AUTHORS.bot, AUTHORS.automatic].find((each) => each === authorText(last)) ?? "You";
+  return isOutgoing(last) ? `${PREFIXES[last.status] ?? author}: ` : "";
+}
+
+/** Returns whether no bot answers a person at this time, because a colleague has replied without taking over. */
+export const isSilenced = ({ handledBy, silentUntil = "" }: PersonInfo, atMs: number): boolean =>
+  handledBy !== "human" && Date.parse(silentUntil) > atMs;
 
 const HANDOVERS = {
   requested: "Handed over on request",
@@ -60,7 +81,9 @@ const HANDOVERS = {
 };
 
 /** Tells who answers a person, and why they were handed over. */
-export function handlingOf({ handledBy, heldBy, handoverReason: reason }: PersonInfo, me?: string): string {
+export function handlingOf(person: PersonInfo, me?: string): string {
+  const { handledBy, heldBy, handoverReason: reason } = person;
+  if (isSilenced(person, clusterTime())) return "Bots are silent after a colleague's reply";
   if (handledBy !== "human") return "No bot has answered";
   const assignee = heldBy === undefined ? "Unassigned" : `Held by ${heldBy === me ? "you" : readable(heldBy)}`;
   return `${assignee} · ${reason === undefined ? "Bots are silent" : HANDOVERS[reason]}`;

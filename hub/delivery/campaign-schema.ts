@@ -39,5 +39,8 @@ export const SendForecast = Type.Object({
       "would be accepted, but the caller may not read the person.",
   }),
   problems: Type.Array(Type.String(), { description: "A sentence for each account that is not active." }),
+  warnings: optional(
+    Type.Array(Type.String(), { description: "Risks that would not keep any message from being sent." }),
+  ),
 });
 export type SendForecast = Static<typeof SendForecast>;

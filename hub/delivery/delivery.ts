@@ -17,8 +17,10 @@ import {
 import { ignore } from "../../common/concurrency.ts";
 import { Outbox } from "./send/outbox.ts";
 import type { SendOptions } from "./send/submission.ts";
+import { copyUploads } from "./send/uploads.ts";
 import { Accounts } from "./accounts/accounts.ts";
 import { Names } from "./accounts/names.ts";
+import { Agents } from "./agents.ts";
 import { Campaigns } from "./campaigns/campaigns.ts";
 import { Forecasts } from "./campaigns/forecasts.ts";
 import { CampaignStates } from "./registry/campaign-states.ts";
@@ -76,6 +78,7 @@ export class Delivery {
   readonly endpoints: Endpoints;
   readonly webhooks: Webhooks;
   readonly turns: Turns;
+  readonly agents: Agents;
   readonly names: Names;
   readonly diagnoses: Diagnoses;
   readonly changes: Changes;
@@ -114,6 +117,7 @@ export class Delivery {
       this.#sender.hints.keepTyping(account, to, () => this.#outbox.showTyping({ account, to }, pseudonym)),
     );
     context.engine.directory.onTakeover = (personId, lease) => this.turns.takeOver(personId, lease);
+    this.agents = new Agents(context);
     this.#paces = new Paces(context.engine.hubs);
     this.#outbox = new Outbox(context);
     this.forecasts = new Forecasts(context, this.#outbox);
@@ -237,6 +241,10 @@ export class Delivery {
     return this.#outbox.accept(requests, options);
   }
 
+  copyUploads(requests: readonly unknown[], mayUse: (person: string) => boolean): Promise<void> {
+    return copyUploads(this.#context, requests, mayUse);
+  }
+
   typing(request: unknown): Promise<void> {
     return this.#outbox.showTyping(request);
   }
@@ -291,6 +299,7 @@ export class Delivery {
       this.#repeat(times.checkpointMs, () => this.refusals.update()),
       this.#repeat(times.checkpointMs, async () => {
         await this.#logged("expiry of turns", () => this.turns.sweep());
+        await this.#logged("release of removed agents' customers", () => this.agents.releaseRemoved());
       }),
       // These jobs free space, so they must also run while checkpoints fail.
       this.#repeat(times.checkpointMs, async () => {

@@ -1,5 +1,5 @@
 /** The purpose of a name lookup. `whole` is an erasure or an export, which must find every history of the person. */
-export type NameUse = "history" | "upload" | "token" | "whole";
+export type NameUse = "history" | "read" | "upload" | "token" | "whole";
 
 export interface PeopleFound {
   /** The people that the name resolves to. If it is empty, the name is used as given. */

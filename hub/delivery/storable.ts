@@ -8,7 +8,7 @@ import { checked, checkedName, checkSize, Message } from "../history/internal.ts
 const FIELDS = [
   ...(["text", "choice", "location", "reaction", "thread", "album", "files", "placeholder"] as const),
   ...(["sender", "senderId", "senderName", "senderUsername", "senderLanguage"] as const),
-  ...(["quote", "contacts", "links", "order", "form", "forwarded", "mentioned", "postedBy"] as const),
+  ...(["quote", "contacts", "links", "order", "form", "forwarded", "mentioned", "postedBy", "automatic"] as const),
 ];
 const Content = Type.Pick(Message, [...FIELDS, "channelId", "native"]);
 export type Content = Pick<Message, (typeof FIELDS)[number] | "channelId" | "native">;

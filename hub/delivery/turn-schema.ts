@@ -96,6 +96,9 @@ export const LeasesReport = Type.Object({
 });
 export type LeasesReport = Static<typeof LeasesReport>;
 
+export const HandOverRequest = Type.Object({ lease }, CLOSED);
+export type HandOverRequest = Static<typeof HandOverRequest>;
+
 export const FailRequest = Type.Object(
   {
     lease,

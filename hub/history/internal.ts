@@ -44,6 +44,8 @@ export {
 export { STORAGE_CODES } from "./model/telemetry.ts";
 export { isDamaged } from "./parquet/files.ts";
 export { firstIndex } from "./parquet/layout.ts";
+export { authorOf } from "./model/author.ts";
+export { settledUpTo } from "./people/handling.ts";
 export { showsCountry, sideOf } from "./partition/activity.ts";
 export type { Dependents, Extent, Forgotten, Removed } from "./partition/services.ts";
 export { placeOf } from "./partition/own-messages.ts";

@@ -12,7 +12,17 @@ const RELEASES = Release.all().filter((release) => release.has("hub/protocol.txt
  * Each addition that a released hub does not know, as the test names it. Its value is the feature that holds it back
  * until all hubs are upgraded, or the reason why an older hub may ignore or reject it.
  */
-const ADDITIONS: Readonly<Record<string, Feature | { readonly isHarmlessBecause: string }>> = {};
+const ADDITIONS: Readonly<Record<string, Feature | { readonly isHarmlessBecause: string }>> = {
+  'call "handOverTurn" at the owner of a partition': "turnHandovers",
+  ...Object.fromEntries(
+    ["message", "messageInput", ...["echo", "edit", "message"].map((kind) => `channelEvent(kind=${kind})`)].map(
+      (type) => [
+        `${type}.automatic`,
+        { isHarmlessBecause: "Such a message also has postedBy: bot, which an older hub knows" },
+      ],
+    ),
+  ),
+};
 
 test("the protocol of the last release is recorded", () => {
   expect(RELEASES.map(({ version }) => version)).toContain(Release.last().version);

@@ -268,7 +268,10 @@ export class Access {
   async #resolved(admission: Admission): Promise<Admission> {
     const { caller, person, permission, operation } = admission;
     if (this.#names === undefined || person === undefined || person === caller.person) return admission;
-    const { fits, related } = await this.#names.find(person, NAME_USES[operation] ?? "history");
+    const { fits, related } = await this.#names.find(
+      person,
+      NAME_USES[operation] ?? (permission === "read" ? "read" : "history"),
+    );
     const isPermitted = (name: string): boolean => {
       if (permission === "admin") return caller.may("read", ADMIN_KEY);
       if (permission === "token" && caller.person !== undefined) return false;

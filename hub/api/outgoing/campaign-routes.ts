@@ -72,7 +72,13 @@ export const CAMPAIGN_ROUTES: readonly Route[] = [
           ? []
           : `The account "${name}" ${condition}, so messages may wait and expire. ${cause}`;
       });
-      return { outcomes, problems };
+      const offers = given.filter(
+        (each) => (each as SendRequest).campaign !== undefined && (each as SendRequest).transactional !== true,
+      );
+      const warnings = [...new Set(namesIn(offers, "account"))]
+        .filter((name) => delivery.accounts.require(name).optOutWords.size === 0)
+        .map((name) => `The account "${name}" has no optOutWords, so nobody can opt out by replying STOP. Set them`);
+      return { outcomes, problems, ...(warnings.length > 0 && { warnings }) };
     },
   }),
   route({

@@ -1,4 +1,6 @@
 import { ConcordError } from "../../../common/errors.ts";
+import { isoTime } from "../../../common/text/iso-time.ts";
+import type { Delivery } from "../../delivery/delivery.ts";
 import { partialPageOf, PeopleOptions, PersonInfo, PersonPatch } from "../../history/model/schema.ts";
 import { withoutInternals } from "../../history/model/visibility.ts";
 import { type Caller, personKey } from "../access/caller.ts";
@@ -12,6 +14,11 @@ export function visibleTo(caller: Caller, info: PersonInfo): PersonInfo {
   const { linked, ...own } = info;
   if (caller.person !== undefined) return withoutInternals(own);
   return linked === undefined ? info : { ...info, linked: linked.filter((name) => mayRead(caller, name)) };
+}
+
+function withSilence(info: PersonInfo, { turns }: Delivery): PersonInfo {
+  const silenceMs = info.lastAgentReply === undefined ? 0 : turns.silenceMs;
+  return silenceMs === 0 ? info : { ...info, silentUntil: isoTime(Date.parse(info.lastAgentReply ?? "") + silenceMs) };
 }
 
 const mayRead = (caller: Caller, name: string): boolean => caller.may("read", personKey(name));
@@ -28,14 +35,14 @@ export const DIRECTORY_ROUTES: readonly Route[] = [
     query: PeopleOptions,
     response: json(partialPageOf(PersonInfo)),
     responseHeaders: { Warning: "Present if the list is incomplete." },
-    async handle({ engine, admission: { caller }, exchange, query }) {
+    async handle({ engine, delivery, admission: { caller }, exchange, query }) {
       const page = await engine.directory.list(query, {
         mayRead: caller.readsAll === true ? undefined : (name) => mayRead(caller, name),
         waitMs: BUILD_WAIT_MS,
       });
       if (page.missing !== undefined)
         warn(exchange, "The list of people is incomplete. Its field missing has the causes");
-      return { ...page, items: page.items.map((info) => visibleTo(caller, info)) };
+      return { ...page, items: page.items.map((info) => visibleTo(caller, withSilence(info, delivery))) };
     },
   }),
   route({
@@ -46,7 +53,8 @@ export const DIRECTORY_ROUTES: readonly Route[] = [
     priority: "read",
     summary: "Describes a person",
     response: json(PersonInfo),
-    handle: async ({ engine, admission, names }) => visibleTo(admission.caller, await engine.getPerson(names.person)),
+    handle: async ({ engine, delivery, admission, names }) =>
+      visibleTo(admission.caller, withSilence(await engine.getPerson(names.person), delivery)),
   }),
   route({
     id: "updatePerson",
@@ -57,7 +65,7 @@ export const DIRECTORY_ROUTES: readonly Route[] = [
     summary: "Sets a person's name, attributes and opt-out, and who handles them",
     body: PersonPatch,
     response: json(PersonInfo),
-    async handle({ engine, access, admission, names, body }) {
+    async handle({ engine, delivery, access, admission, names, body }) {
       const { caller } = admission;
       const patch = body as PersonPatch;
       const info = await access.audited(
@@ -74,7 +82,7 @@ export const DIRECTORY_ROUTES: readonly Route[] = [
         () => ({ handledBy: patch.handledBy, optedOut: patch.optedOut, done: patch.done, ...namedIn(patch) }),
       );
       const { name, changed, handledBy } = info;
-      return mayRead(caller, name) ? visibleTo(caller, info) : { name, changed, handledBy };
+      return mayRead(caller, name) ? visibleTo(caller, withSilence(info, delivery)) : { name, changed, handledBy };
     },
   }),
 ];

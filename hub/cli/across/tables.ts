@@ -1,6 +1,8 @@
 import { asyncBufferFromFile, parquetMetadataAsync, parquetReadObjects } from "hyparquet";
 import { ByteWriter, type ColumnSource, ParquetWriter, schemaFromColumnData } from "hyparquet-writer";
 import { fileLocation } from "../../../common/objects/file-location.ts";
+import { authorOf } from "../../history/model/author.ts";
+import type { Message } from "../../history/model/schema.ts";
 import { JOINT_TYPES, PEOPLE_TYPES, PERSON_DEFAULTS } from "../../history/sql/table.ts";
 
 // The Parquet files of the export of everything. They have the columns of the SQL tables, in types that every engine
@@ -14,7 +16,10 @@ export interface Table {
 
 export const MESSAGES: Table = {
   types: { ...JOINT_TYPES, message: "VARCHAR" },
-  parse: (line) => Object.assign(JSON.parse(line) as object, { message: line }),
+  parse(line) {
+    const message = JSON.parse(line) as Message;
+    return Object.assign(message, { message: line, author: authorOf(message) });
+  },
 };
 export const PEOPLE: Table = {
   types: PEOPLE_TYPES,

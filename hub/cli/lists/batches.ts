@@ -17,6 +17,7 @@ interface Forecast {
   readonly optedOut: number[];
   readonly windowClosed: number[];
   readonly problems: Set<string>;
+  readonly warnings: Set<string>;
   /** The number of accepted recipients whom the token may not read. */
   unchecked: number;
 }
@@ -56,8 +57,13 @@ export async function submit(
 
   async function check(batch: readonly Recipient[], json: object, into: Forecast): Promise<void> {
     const call = { method: "POST", path: "/v1/messages/check", json, effect: "read" } as const;
-    const { outcomes, problems } = JSON.parse(await connection.call(call, (each) => each.text())) as SendForecast;
+    const {
+      outcomes,
+      problems,
+      warnings = [],
+    } = JSON.parse(await connection.call(call, (each) => each.text())) as SendForecast;
     for (const problem of problems) into.problems.add(problem);
+    for (const warning of warnings) into.warnings.add(warning);
     into.unchecked += outcomes.filter((outcome) => outcome === "unchecked").length;
     for (const [at, { line }] of batch.entries()) {
       if (outcomes[at] === "opted_out") into.optedOut.push(line);

@@ -1,6 +1,7 @@
 import { invalidArgument, usageError } from "../../../common/errors.ts";
 import type { Account, Connector, Draft } from "../../connectors/connector.ts";
 import { isGroup, isUserId } from "../../connectors/meta/whatsapp/address.ts";
+import { encodedLink, escapedInLink } from "../../../common/text/link-values.ts";
 import { otherFormOf } from "../../../common/text/phone-numbers.ts";
 import { truncateText } from "../../../common/text/truncate.ts";
 import type { SendRequest } from "../../delivery/schema.ts";
@@ -25,6 +26,8 @@ export interface List {
   readonly invalid: Remark[];
   readonly duplicates: Remark[];
   requestOf(recipient: Recipient): SendRequest;
+  /** Names the row that begins on a line, as both a spreadsheet and a text editor count it. */
+  placeOf(line: number): string;
 }
 
 export interface ListOptions {
@@ -42,9 +45,6 @@ const ADDRESS_COLUMN = /^(to|recipient|chatid)$/;
 const PLACEHOLDER = /\{\{([^{}]+)\}\}/g;
 /** The addresses of these channels are ids, and a phone number could be the id of a stranger. */
 const CHANNELS_WITH_IDS = new Set(["telegram", "messenger", "instagram"]);
-
-/** WhatsApp rejects the value of a link unless these characters are percent-encoded. */
-const UNSAFE_IN_LINK = /[^\w.~/?#=&%+,;@!$'()*-]/gu;
 
 const quoted = (text: string): string => `"${text.length > 40 ? `${text.slice(0, 40)}…` : text}"`;
 const isPhoneColumn = (name: string): boolean => PHONE_COLUMN.test(keyOf(name));
@@ -86,7 +86,12 @@ export function readList(text: string, pattern: Pattern, options: ListOptions): 
     onlyColumn(header, (each) => keyOf(each) === keyOf(name), `--name-column ${name}`, "Give one column that name"),
   );
   const requestOf = ({ to, cells }: Recipient): SendRequest => ({
-    ...mapTexts(pattern, (each) => each.replace(PLACEHOLDER, (whole) => cells[columns.get(whole) ?? -1] ?? "")),
+    ...mapTexts(pattern, (each, isLink) =>
+      each.replace(PLACEHOLDER, (whole, _, at: number) => {
+        const cell = cells[columns.get(whole) ?? -1] ?? "";
+        return isLink === true ? escapedInLink(cell, each.slice(0, at)) : cell;
+      }),
+    ),
     to,
     ...nameIn(namesAt.map((at) => cells[at] ?? "")),
   });
@@ -101,13 +106,16 @@ export function readList(text: string, pattern: Pattern, options: ListOptions): 
     }
   }
 
-  const list: List = { recipients: [], invalid: [], duplicates: [], requestOf };
+  const shifted = new Map(rows.filter(({ line, number }) => line !== number).map(({ line, number }) => [line, number]));
+  const placeOf = (line: number): string =>
+    shifted.has(line) ? `Row ${shifted.get(line)} (line ${line})` : `Line ${line}`;
+  const list: List = { recipients: [], invalid: [], duplicates: [], requestOf, placeOf };
   const firstLines = new Map<string, number>();
   for (const row of rows) {
-    const { line, cells } = row;
+    const { line } = row;
     try {
       checkShape(row, header);
-      const recipient = { line, cells, to: readCell(row, toAt, readAddress) };
+      const recipient = { ...row, to: readCell(row, toAt, readAddress) };
       for (const at of columns.values()) readCell(row, at, readValue);
       const address = connector?.address?.(recipient.to) ?? recipient.to;
       const account = { name: pattern.account, settings: {} } as Account<Record<string, unknown>>;
@@ -116,7 +124,11 @@ export function readList(text: string, pattern: Pattern, options: ListOptions): 
       if (first === undefined) {
         firstLines.set(address, line);
         list.recipients.push(recipient);
-      } else list.duplicates.push({ line, cause: `It has the same recipient as line ${first}, and is left out` });
+      } else
+        list.duplicates.push({
+          line,
+          cause: `It has the same recipient as ${placeOf(first).toLowerCase()}, and is left out`,
+        });
     } catch (error) {
       list.invalid.push({ line, cause: (error as Error).message });
     }
@@ -170,17 +182,17 @@ function placeholderColumns(header: Row, pattern: Pattern): Map<string, number> 
 }
 
 /** Converts every text of a message that can have placeholders. */
-function mapTexts(pattern: Pattern, convert: (text: string) => string): Pattern {
+function mapTexts(pattern: Pattern, convert: (text: string, isLink?: boolean) => string): Pattern {
   const { text, template } = pattern;
   const all = (values: string[] | Record<string, string> = []): typeof values =>
     Array.isArray(values)
-      ? values.map(convert)
+      ? values.map((value) => convert(value))
       : Object.fromEntries(Object.entries(values).map(([name, value]) => [name, convert(value)]));
   if (template === undefined) return text === undefined ? pattern : { ...pattern, text: convert(text) };
   const header = template.header && { header: { ...template.header, values: all(template.header.values) } };
   const buttons = template.buttons?.map((button) => {
-    const value = convert(button.value);
-    return { ...button, value: button.type === "url" ? value.replace(UNSAFE_IN_LINK, encodeURIComponent) : value };
+    const value = convert(button.value, button.type === "url");
+    return { ...button, value: button.type === "url" ? encodedLink(value) : value };
   });
   return {
     ...pattern,

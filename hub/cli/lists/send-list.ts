@@ -37,8 +37,6 @@ const SAMPLE = 20;
 /** Sends a message to each recipient of a CSV file. Resolves with the exit status. */
 export async function sendList(path: string, given: Pattern, flags: ListFlags, io: StreamingIo): Promise<number> {
   const warn = (text: string): void => io.stderr(`${oneLine(text)}\n`);
-  const name = (remarks: readonly Remark[]): void =>
-    remarks.forEach(({ line, cause }) => warn(`Line ${line}: ${cause}`));
   checkedFields("message", SendRequest, { ...given, to: "anyone" });
   const { dryRun = false } = flags;
   const text = await readText(path, flags.encoding, warn);
@@ -62,6 +60,8 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
     const pattern = { ...given, template, files, campaign, id: `list_${digestOf(campaign)}` } as Pattern;
     const list = readList(text, pattern, { ...flags, connector: BUILT_IN.find((each) => each.name === type) });
     const { recipients, invalid, duplicates } = list;
+    const name = (remarks: readonly Remark[]): void =>
+      remarks.forEach(({ line, cause }) => warn(`${list.placeOf(line)}: ${cause}`));
     name([...invalid, ...duplicates].sort((a, b) => a.line - b.line));
     const isStopped = recipients.length === 0 || (invalid.length > 0 && flags.skipInvalid !== true);
     const earlier = await hub.getCampaign(campaign).catch((error: unknown) => {
@@ -83,6 +83,7 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
     const closed = windowClosed.length > 0 && expected?.accepted === 0 ? [`${nobody} ${CLOSED_WINDOW}`] : [];
     if (dryRun && unchecked > 0)
       warn(`Warning: this token cannot read ${unchecked} of the people, so their opt-outs and windows are not checked`);
+    if (dryRun) for (const warning of expected?.forecast?.warnings ?? []) warn(`Warning: ${warning}`);
     if (dryRun || !isStopped) {
       for (const problem of [...problems, ...closed]) warn(`Warning: ${problem}`);
       await confirmTime(given.sendAt, flags, io);
@@ -137,7 +138,7 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
     const lines = [
       ...(report.messages ?? []).slice(0, 3).map(({ line, to, text = "", values = text, header, buttons }) => {
         const content = (header ?? buttons) === undefined ? values : { header, values, buttons };
-        return `Line ${line} to ${to}: ${JSON.stringify(content)}`;
+        return `${list.placeOf(line)} to ${to}: ${JSON.stringify(content)}`;
       }),
       `Recipients: ${recipients.length}, invalid rows: ${report.invalid.length}, duplicates: ${duplicates.length}`,
       ...(predicted
@@ -169,7 +170,13 @@ async function forecastOf(
   isDryRun: boolean,
   io: StreamingIo,
 ): Promise<Progress | undefined> {
-  const forecast = { optedOut: [], windowClosed: [], problems: new Set<string>(), unchecked: 0 };
+  const forecast = {
+    optedOut: [],
+    windowClosed: [],
+    problems: new Set<string>(),
+    warnings: new Set<string>(),
+    unchecked: 0,
+  };
   const progress: Progress = { accepted: 0, known: 0, rejected: [], forecast };
   const recipients = isDryRun ? list.recipients : list.recipients.slice(0, SAMPLE);
   const show = (): void => io.progress(barOf(progress, recipients.length));

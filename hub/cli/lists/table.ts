@@ -14,6 +14,8 @@ const HEAD_ROWS = 30;
 export interface Row {
   /** The line on which the row begins, from 1. */
   readonly line: number;
+  /** Its number in a spreadsheet, where a cell of several lines takes only one row. */
+  readonly number: number;
   readonly cells: readonly string[];
 }
 
@@ -63,12 +65,14 @@ const unwrapped = (cell: string): string =>
 
 /** Passes on the rows that are not empty. */
 function eachRow(text: string, delimiter: string, visit: (row: Row) => void, options: Options = {}): void {
-  let line = 1;
+  // A spreadsheet does not show the line that declares the delimiter.
+  let [line, number] = [1, /^"?sep=/i.test(text) ? 0 : 1];
   const lenient = { relax_quotes: true, relax_column_count: true, trim: delimiter !== "\t" };
   const onRecord = (record: string[]): null => {
     const cells = record.map(unwrapped);
     while (cells.at(-1) === "") cells.pop();
-    if (cells.length > 0) visit({ line, cells });
+    if (cells.length > 0) visit({ line, number, cells });
+    number += 1;
     line += record.join("").split("\n").length;
     return null;
   };
@@ -87,7 +91,7 @@ function eachRow(text: string, delimiter: string, visit: (row: Row) => void, opt
  */
 export function readTable(text: string, isWanted: (name: string) => boolean): { header: Row; rows?: Row[] } {
   const declared = /^"?sep=(.)/i.exec(text)?.[1];
-  let best = { score: 0, isFound: false, delimiter: "", header: { line: 1, cells: [] } as Row };
+  let best = { score: 0, isFound: false, delimiter: "", header: { line: 1, number: 1, cells: [] } as Row };
   // The semicolon wins a tie, so that 4,91512E+12 stays one cell in a list with one column.
   for (const delimiter of declared === undefined ? [";", ",", "\t", "|"] : [declared]) {
     const head: Row[] = [];

@@ -90,6 +90,8 @@ export function* preview(message: Outgoing, bot: Bot): Exchange<Shown | Retry | 
       // A server from before Bot API 9.3 does not know the method.
       return response.status === 404 ? refusal("The server has no drafts") : response;
     });
+    // Drafts have a rate limit of their own, which must not delay the message.
+    if (drafted.result === "retry" && drafted.code === "429" && drafted.cause === "conversation") return NO_PREVIEW;
     if (drafted.result !== "rejected")
       return drafted.result === "sent" ? { result: "shown", lastsMs: DRAFT_MS } : drafted;
   }

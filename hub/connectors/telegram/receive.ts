@@ -57,7 +57,7 @@ function eventsOf(native: unknown, { settings }: Bot): ChannelEvent[] {
   if (to ?? from) return [{ kind: "moved", address: from ?? address, to: to ?? address, timeMs }, notice];
   if (namesIn(item).some((name) => SERVICE.test(name))) return [notice];
 
-  const message = { ...base, ...contentOf(item), thread: threadOf(item), postedBy: posterOf(item, chat) };
+  const message = { ...base, ...contentOf(item), thread: threadOf(item), ...posterOf(item, chat) };
   const mentioned = (isGroup(chat) && mentions(item, message.text ?? "", settings)) || undefined;
   const isComplete = (message.text ?? message.files ?? message.location) && !hasMore(item);
   const content = { ...message, mentioned, native: isComplete ? undefined : native, channelId: channelIdOf(item) };
@@ -73,16 +73,15 @@ function eventsOf(native: unknown, { settings }: Bot): ChannelEvent[] {
 
 const namesIn = (message: Fields): string[] => Object.keys(message).filter((name) => message[name] !== null);
 
-/**
- * Returns `postedBy` for a post of the business, channel or group itself. Anonymous administrators post as the group.
- */
-function posterOf(message: Fields, chat: string): MessageReceived["postedBy"] {
+/** Says who made a post of the business, channel or group itself. Anonymous administrators post as the group. */
+function posterOf(message: Fields, chat: string): Pick<MessageReceived, "postedBy" | "automatic"> {
   const isByOwner = Boolean(message["business_connection_id"]) && idOf(fieldsOf(message["from"])["id"]) !== chat;
-  const isAutomatic = Boolean(message["sender_business_bot"] ?? message["is_from_offline"]);
-  if (message["is_automatic_forward"] === true || (isByOwner && isAutomatic)) return "bot";
+  if (message["is_automatic_forward"] === true || (isByOwner && message["is_from_offline"] === true))
+    return { postedBy: "bot", automatic: true };
+  if (isByOwner && Boolean(message["sender_business_bot"])) return { postedBy: "bot" };
   const isOwn =
     fieldsOf(message["chat"])["type"] === "channel" || idOf(fieldsOf(message["sender_chat"])["id"]) === chat;
-  return isOwn ? "human" : undefined;
+  return isOwn ? { postedBy: "human" } : {};
 }
 
 /** Returns whether a message names or quotes the bot, or is a direct message to the channel that it serves. */

@@ -1,5 +1,5 @@
 import type { PersonInfo } from "../../history/model/schema.ts";
-import { isFromMember, isOutgoing, isUnsent } from "../text.ts";
+import { isFromMember, isOutgoing, isSilenced, isUnsent } from "../text.ts";
 
 /** How long a bot has to answer before an alert. The console cannot check whether a bot exists or is running. */
 export const BOT_MS = 30_000;
@@ -10,7 +10,7 @@ export function needsOf(person: PersonInfo, nowMs: number): string[] | undefined
   if (waitingSince === undefined) return undefined;
   const message = `${historyId} ${last?.position}`;
   if (handledBy !== "human") {
-    if (nowMs - Date.parse(waitingSince) < BOT_MS) return undefined;
+    if (nowMs - Date.parse(waitingSince) < BOT_MS && !isSilenced(person, nowMs)) return undefined;
     // The members of a group also talk to each other, so a group alerts only once for each wait.
     return [last && isFromMember(last) ? `${historyId} ${waitingSince}` : message];
   }

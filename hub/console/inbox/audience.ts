@@ -1,4 +1,5 @@
 import { visible } from "../../../common/console/text/bytes.ts";
+import { authorOf } from "../../history/model/author.ts";
 import type { Message } from "../../history/model/schema.ts";
 import { isFromMember } from "../text.ts";
 
@@ -8,14 +9,25 @@ const SHARED_ADDRESS = /^-\d|^@|@g\.us$/;
 const IMPORTED_ID = /^(chatgpt|messenger|telegram|whatsapp)-/;
 const ON_SITE = "The person sees it only if your site shows this history.";
 
-/** Returns the label of the reply box and a hint about who sees the reply. Replies are never private notes. */
-export function audienceOf(messages: readonly Message[], account?: string, to = ""): [label: string, hint: string] {
+/**
+ * Returns the label of the reply box and a hint about who sees the reply. Replies are never private notes.
+ *
+ * @param isOwn - whether the customer last wrote in this conversation
+ */
+export function audienceOf(
+  messages: readonly Message[],
+  isOwn: boolean,
+  account?: string,
+  to = "",
+): [label: string, hint: string] {
   if (account === undefined) {
     if (messages.some(({ group }) => group !== undefined))
       return ["Add to this person's copy", `The group does not get it. ${ON_SITE}`];
     // An import can share its conversation with a web chat.
     if (IMPORTED_ID.test(messages.findLast(({ role }) => role !== "assistant")?.id ?? ""))
       return ["Add to the imported chat", `The original app does not get it. ${ON_SITE}`];
+    if (!isOwn && !messages.some((each) => authorOf(each) === "customer"))
+      return ["Add to this conversation", `The customer has not written here, and gets no message. ${ON_SITE}`];
     return ["Reply in the web chat", "The customer sees your reply at once, or when they return."];
   }
   const through = `through ${visible(account)}`;

@@ -3,6 +3,7 @@ import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { Icon } from "../../../common/console/parts/icon.tsx";
 import { Empty, Page, Tabs } from "../../../common/console/parts/layout.tsx";
+import { clusterTime } from "../../../common/console/requests/clock.ts";
 import { useLoad } from "../../../common/console/requests/load.ts";
 import { useSave } from "../../../common/console/requests/save.ts";
 import { SaveNote } from "../../../common/console/saving.tsx";
@@ -11,10 +12,10 @@ import { visible } from "../../../common/console/text/bytes.ts";
 import { formatInteger } from "../../../common/console/text/numbers.ts";
 import type { Conversation, PersonInfo, PersonPatch } from "../../history/model/schema.ts";
 import { call } from "../api.ts";
-import { useAuthor } from "../author.ts";
+import { author } from "../author.ts";
 import { Messages, useChat } from "../chat.tsx";
 import { Paged, REFRESH_MS } from "../lists.tsx";
-import { chatLink, handlingOf, nameOf } from "../text.ts";
+import { chatLink, handlingOf, isSilenced, nameOf } from "../text.ts";
 import { audienceOf } from "./audience.ts";
 import { PersonDetails } from "./details.tsx";
 import { draftOf, pruneDrafts } from "./drafts.ts";
@@ -26,7 +27,7 @@ import { TemplateDialog } from "./template.tsx";
 const showsDetails = signal(false);
 
 export function Conversations(): VNode {
-  const [person, me] = [parameter("person"), useAuthor()];
+  const [person, me] = [parameter("person"), author().me];
   return (
     <Page title="Conversations">
       <div class={person === "" ? "panel inbox" : "panel inbox selected"}>
@@ -45,13 +46,15 @@ function Person({ name, me }: { name: string; me: string }): VNode {
   const person = loaded.error?.code === "CONCORD_NOT_FOUND" ? undefined : loaded.data;
   useEffect(() => void pruneDrafts(), [person?.historyId]);
   const saving = useSave();
-  const change = (body: PersonPatch): void =>
+  const change = (body: PersonPatch, ...more: PersonPatch[]): void =>
     void saving
-      .run(() => call("PATCH", "v1/people/-", { query, body }))
+      .run(async () => {
+        for (const each of [body, ...more]) await call("PATCH", "v1/people/-", { query, body: each });
+      })
       .then((outcome) => {
         // A takeover must also work during an upgrade, while older hubs cannot store the agent.
         const isTooOld = outcome.state === "failed" && outcome.error.code === "CONCORD_MEMBERS_TOO_OLD";
-        if (isTooOld && body.heldBy !== undefined) change({ handledBy: "human" });
+        if (isTooOld && body.heldBy !== undefined) change({ handledBy: "human" }, ...more);
         else loaded.reload();
         // Move the focus to the heading, because the pressed button disappears.
         if (document.activeElement?.closest(".actions")) heading.current?.focus();
@@ -60,6 +63,7 @@ function Person({ name, me }: { name: string; me: string }): VNode {
   const heading = useRef<HTMLHeadingElement>(null);
   useEffect(() => heading.current?.focus({ preventScroll: true }), []);
   const isHuman = person?.handledBy === "human";
+  const isSilent = person !== undefined && isSilenced(person, clusterTime());
   const advice = "This person has no history. Search for their name or number.";
   const empty = <Empty title="No messages" children={<p>{advice}</p>} />;
   const toggleDetails = (): void => void (showsDetails.value = !showsDetails.value);
@@ -70,7 +74,7 @@ function Person({ name, me }: { name: string; me: string }): VNode {
         <Avatar person={person ?? {}} />
         <div>
           <h2 class="line" ref={heading} tabIndex={-1} children={<bdi>{nameOf(person ?? { name })}</bdi>} />
-          {person && <p class="muted small">{isHuman ? handlingOf(person, me) : "Bots may answer"}</p>}
+          {person && <p class="muted small">{isHuman || isSilent ? handlingOf(person, me) : "Bots may answer"}</p>}
         </div>
         {person && (
           <div class="row actions">
@@ -78,6 +82,13 @@ function Person({ name, me }: { name: string; me: string }): VNode {
               <button onClick={() => change({ handledBy: "human", heldBy: me })} children="Take over" />
             )}
             {isHuman && <button onClick={() => change({ handledBy: "bot" })} children="Hand back" />}
+            {isSilent && (
+              // Only the end of a takeover ends a silence.
+              <button
+                onClick={() => change({ handledBy: "human", heldBy: me }, { handledBy: "bot" })}
+                children="Hand back"
+              />
+            )}
             {(isHuman || person.waitingSince !== undefined) && (
               <button onClick={() => change({ done: true, seen: person.changed })} children="Mark as done" />
             )}
@@ -91,7 +102,7 @@ function Person({ name, me }: { name: string; me: string }): VNode {
       {saving.error && <SaveNote saving={saving} />}
       <div class="thread">
         <Paged<Conversation> path="v1/people/-/conversations" query={query} what="the conversations" empty={empty}>
-          {(items) => <ConversationTabs person={name} current={conversation} items={items} />}
+          {(items) => <ConversationTabs person={name} current={conversation} items={items} info={person} />}
         </Paged>
         {conversation !== "" && <Thread key={conversation} name={name} conversation={conversation} person={person} />}
       </div>
@@ -105,13 +116,21 @@ function leave({ key, target }: KeyboardEvent): void {
     document.querySelector<HTMLElement>(".people [aria-current]")?.focus();
 }
 
-function ConversationTabs(props: { person: string; current: string; items: Conversation[] }): VNode | null {
-  const { person, current, items } = props;
-  // Put the newest conversation in the URL, so that a new message elsewhere cannot switch the view. Also put the
+function ConversationTabs(props: {
+  person: string;
+  current: string;
+  items: Conversation[];
+  info: PersonInfo | undefined;
+}): VNode | null {
+  const { person, current, items, info } = props;
+  // Put the customer's conversation in the URL, so that a new message elsewhere cannot switch the view. Also put the
   // person's name there, since the hub may have resolved it from an alias.
   useEffect(() => {
-    if (current === "") setParameters({ person: items[0]?.last.person ?? person, conversation: items[0]?.name });
-  }, [current]);
+    if (current !== "" || info === undefined) return;
+    // Releases up to 0.4.0 did not record where a person wrote.
+    const guess = items.find(({ last }) => last.account !== undefined || last.role === "user") ?? items[0];
+    setParameters({ person: info.name, conversation: info.conversation ?? guess?.name });
+  }, [current, info === undefined]);
   const tabs = items.map(({ name, count }) => ({
     name: `${visible(name)} (${formatInteger(count)})`,
     href: chatLink(person, name),
@@ -137,7 +156,7 @@ function Thread(props: { name: string; conversation: string; person: PersonInfo 
       {chat.data && person && (
         <Reply
           target={target}
-          audience={audienceOf(chat.data.messages, account, to)}
+          audience={audienceOf(chat.data.messages, person.conversation === conversation, account, to)}
           draft={draftOf(person, conversation)}
           onTemplate={onTemplate}
         />

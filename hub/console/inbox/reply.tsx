@@ -7,7 +7,7 @@ import { SaveNote, Submit } from "../../../common/console/saving.tsx";
 import { visible } from "../../../common/console/text/bytes.ts";
 import type { FileInfo } from "../../history/model/schema.ts";
 import { call, LONG_TIMEOUT_MS } from "../api.ts";
-import { useAuthor } from "../author.ts";
+import { author } from "../author.ts";
 
 /** The recipient of a reply. A conversation without a channel has no account. */
 export interface Target {
@@ -21,7 +21,7 @@ type Send = (content: object, files: readonly File[]) => Promise<boolean>;
 
 /** After a lost response, `send` repeats the message with the same id and uploads, so that it is sent only once. */
 export function useSend({ person, conversation, account, to }: Target): { saving: Saving; sender: string; send: Send } {
-  const [saving, sender] = [useSave(), useAuthor() || "Agent"];
+  const [saving, sender] = [useSave(), author().sender || "Agent"];
   const uploads = useMemo(() => new WeakMap<File, FileInfo>(), []);
   const send: Send = async (content, chosen) => {
     const { state } = await saving.run(async (id) => {

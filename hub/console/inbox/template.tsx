@@ -5,6 +5,7 @@ import { Field, Select } from "../../../common/console/parts/form.tsx";
 import { useLoad } from "../../../common/console/requests/load.ts";
 import { ChangeDialog } from "../../../common/console/saving.tsx";
 import { visible } from "../../../common/console/text/bytes.ts";
+import { encodedLink, escapedInLink } from "../../../common/text/link-values.ts";
 import type { Page, TemplateInfo } from "../../history/model/schema.ts";
 import { call } from "../api.ts";
 import { readable } from "../text.ts";
@@ -19,6 +20,7 @@ async function usableTemplates(name: string | undefined, cursor?: string): Promi
   return page.cursor === undefined ? usable : [...usable, ...(await usableTemplates(name, page.cursor))];
 }
 
+const linkOf = (text: string): string => encodedLink(escapedInLink(text));
 const labelOf = ({ name, language }: TemplateInfo): string => visible(`${name} (${language})`);
 
 export function TemplateDialog({ target, onClose }: { target: Target; onClose: () => void }): VNode {
@@ -39,7 +41,7 @@ export function TemplateDialog({ target, onClose }: { target: Target; onClose: (
     const header = type && { type, values: type === "text" ? headings : undefined };
     const buttons = info.buttons?.map(({ text: _, ...place }) => ({
       ...place,
-      value: valueOf(`button ${place.index}`),
+      value: (place.type === "url" ? linkOf : String)(valueOf(`button ${place.index}`)),
     }));
     const template = { name, language, header, buttons, values: placeholders[0] && values };
     if (await send({ template }, type === "file" ? files : [])) onClose();

@@ -29,6 +29,7 @@ export class Names implements PeopleByName {
   readonly #accounts: Accounts;
   readonly #resolver: AddressResolver;
   readonly #exact = new LRUCache<string, true>({ maxSize: EXACT_NAMES, sizeCalculation: () => 1, ttl: EXACT_MS });
+  readonly #started = new LRUCache<string, true>({ maxSize: EXACT_NAMES, sizeCalculation: () => 1, ttl: EXACT_MS });
 
   constructor(engine: Engine, accounts: Accounts, resolver: AddressResolver) {
     this.#engine = engine;
@@ -44,7 +45,8 @@ export class Names implements PeopleByName {
       colon < 0 && /[+＋]/.test(given) && /^\(?\+/.test(toAscii(given)) && digitsOf(toAscii(given)) !== undefined;
     if ((named === undefined && !isNumber) || !isName(given)) return NOBODY;
     const own = use === "whole" ? undefined : await this.#historyOf(given);
-    if (own === "alone") return NOBODY;
+    const isHidden = own === "alone" && isNumber && use === "read" && (await this.#hasOnlyUploads(given));
+    if (own === "alone" && !isHidden) return NOBODY;
 
     // An upload prepares a send, which accepts only the attachments of the history that it goes to.
     const isAsSent = use === "upload" && named !== undefined && named.prefix + normalized(named, address) === given;
@@ -57,6 +59,11 @@ export class Names implements PeopleByName {
     });
     const all = [...new Set(found.flatMap((each) => each.all))];
     let fits = [...new Set(found.flatMap((each) => each.fits))];
+    if (isHidden) fits = fits.filter((person) => person !== given);
+    // An erasure names the history of the bare number, where uploads for this person may be.
+    const number =
+      use === "whole" && named !== undefined && /^\+?\d+$/.test(address) ? `+${address.replace("+", "")}` : "";
+    if (number !== "" && (await this.#hasHistory(number))) all.push(number);
     if (isAsSent) fits = [...(await this.#lookUp([given], use)).fits];
     if (own === "shared" || (use === "whole" && (await this.#hasHistory(given)))) fits = [given];
     // Someone who has written only in group chats has no history, and is known there by the channel's form.
@@ -97,6 +104,15 @@ export class Names implements PeopleByName {
     if (hasShared(key.profile.periods)) return "shared";
     if (this.#engine.hubs.isShared) this.#exact.set(pseudonym, true);
     return "alone";
+  }
+
+  /** An upload for a number must not hide the chat that reads by this number have found until then. */
+  async #hasOnlyUploads(name: string): Promise<boolean> {
+    const pseudonym = this.#engine.pseudonymOf(name);
+    if (this.#started.has(pseudonym)) return false;
+    const { changed = 0, displayName, attributes } = (await this.#engine.directory.find(pseudonym)) ?? {};
+    if (changed > 0) this.#started.set(pseudonym, true);
+    return changed === 0 && (displayName ?? attributes) === undefined;
   }
 
   async #hasHistory(name: string): Promise<boolean> {

@@ -16,13 +16,21 @@ const NOTHING = Buffer.alloc(0);
 /** A response that breaks the rules of HTTP. The error never quotes it, because it can contain secrets. */
 export class ProtocolError extends Error {}
 
-const ON_REQUEST = new WeakMap<Socket, () => void>();
-subscribe("undici:client:sendHeaders", (message) => ON_REQUEST.get((message as { socket: Socket }).socket)?.());
+const ON_REQUEST = new WeakMap<Socket, (method: string) => void>();
+subscribe("undici:client:sendHeaders", (message) => {
+  const { socket, request } = message as { socket: Socket; request: { method: string } };
+  ON_REQUEST.get(socket)?.(request.method);
+});
 
 /** Normalizes each response before it enters the socket's buffer, so a full buffer still stops the socket. */
 export function normalizeResponses(socket: Socket, maxBytes: number): Socket {
   let response: Normalizer | undefined;
-  ON_REQUEST.set(socket, () => (response = new Normalizer(maxBytes)));
+  let isDownload = false;
+  ON_REQUEST.set(socket, (method) => ([response, isDownload] = [new Normalizer(maxBytes), method === "GET"]));
+  // Undici takes a reset for the end of a body that has no length. Unlike a send, a download can safely be repeated.
+  socket.on("error", (error: NodeJS.ErrnoException) => {
+    if (isDownload && error.code === "ECONNRESET") error.code = "UND_ERR_SOCKET";
+  });
   const push = socket.push.bind(socket);
   socket.push = (bytes: Buffer | null): boolean => {
     try {

@@ -39,6 +39,7 @@ import { commitProgress, commitStep, type Progress, rankOf } from "../progress.t
 import { type Reference, referenceTo, roundOf } from "../reference.ts";
 import { failureOf } from "../send/calls.ts";
 import { type Content, isName, OVERFLOW_FILE, storable, timeOf } from "../storable.ts";
+import { isInstantReply } from "./automatic.ts";
 import { isUnplaced, updateTypeOf } from "./sync.ts";
 
 /** Bounds the search for the messages that a receipt with a time covers. */
@@ -237,6 +238,12 @@ export class Conversation {
       ...(synced && { synced, status: status ?? "complete" }),
       ...(synced && status === "failed" && { error: { reason: "channel" } }),
     };
+    if (
+      type === "sent" &&
+      input.postedBy === "human" &&
+      (await isInstantReply(this.#person, this.#account.name, Date.parse(time)))
+    )
+      Object.assign(input, { postedBy: "bot", automatic: true });
     // Store the content as a new message, because an application may have replied to the placeholder under its id.
     if (row === undefined && type === "received" && synced !== true) await this.#obey(input, event);
     if (row === undefined) this.#commit(synced && type !== "deleted" ? "stored" : type, id, input);

@@ -1,8 +1,7 @@
 import { isTemporary } from "../../../common/errors.ts";
-import { findRow, messageOf, newestRows, type Person, sideOf } from "../../history/internal.ts";
+import { findRow, messageOf, newestRows, type Person, settledUpTo, sideOf } from "../../history/internal.ts";
 import type { Context } from "../context.ts";
 import type { Task } from "../queue/backlog.ts";
-import { settledUpTo } from "./grouping.ts";
 import type { Lease } from "./lease.ts";
 import { addReply, isUnfinished } from "./replies.ts";
 import { FALLBACK_SLOT, replyId, type Span, spanIn } from "./reply-ids.ts";
@@ -49,8 +48,9 @@ export async function isUnanswered(person: Person, { offer, group, source }: Lea
   for await (const row of newestRows(person, person.tail.changed, source.conversation)) {
     if (row.position <= group.last) break;
     const span = spanIn(row.id);
-    if (span === undefined ? sideOf(messageOf(row)) === "reply" : span.last >= group.last && !isUnfinished(row))
-      return false;
+    const message = messageOf(row);
+    const isReply = sideOf(message) === "reply" && message.account === source.account;
+    if (span === undefined ? isReply : span.last >= group.last && !isUnfinished(row)) return false;
   }
   return true;
 }

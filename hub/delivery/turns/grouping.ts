@@ -6,6 +6,7 @@ import {
   type Person,
   type PersonKey,
   type Row,
+  settledUpTo,
 } from "../../history/internal.ts";
 import { type Context, rowFor } from "../context.ts";
 import type { Task } from "../queue/backlog.ts";
@@ -103,13 +104,6 @@ export function isInGroup(
   const { conversation, address, sender = address } = message;
   return address !== undefined && (accounts.find(conversation)?.connector.isGroup?.(address) ?? sender !== address);
 }
-
-/**
- * Returns the last change that a human has handled, by taking the person over, handing them back or marking them as
- * done.
- */
-export const settledUpTo = ({ handledBy, handledSince = 0, handling }: PersonKey["profile"]): number =>
-  handledBy === "human" ? Infinity : Math.max(handledSince, handling?.doneAt ?? 0);
 
 /** Returns whether a task is from a time in which a human handled the person. A manual retry overrides a hand-back. */
 export const isLeftToHuman = (profile: PersonKey["profile"], task: TurnTask): boolean =>

@@ -1,4 +1,5 @@
 import {
+  authorOf,
   describeMessage,
   type Engine,
   entryOf,
@@ -11,6 +12,7 @@ import {
   newestRows,
   type Person,
   quoteOf,
+  type Row,
 } from "../../history/internal.ts";
 import { Lanes } from "../../load/lanes.ts";
 import { type Context, rowFor } from "../context.ts";
@@ -40,6 +42,10 @@ export interface Selected {
   /** Set for the messages of the turn. The answer in a `group` is read by others too. */
   readonly turn?: "direct" | "group";
 }
+
+/** A person's token can choose any role, so its messages are recognized by their mark. */
+const isCustomers = (message: Message, row: Pick<Row, "mark">): boolean =>
+  message.status === "received" ? authorOf(message) === "customer" : isPersonsOwn(row);
 
 const isUnseen = ({ status, sendAt, campaign }: Message): boolean =>
   UNSEEN.includes(status) || (status === "accepted" && (sendAt ?? campaign) !== undefined);
@@ -81,7 +87,7 @@ export async function selectMessages(
     const isFull = selected.length >= (startsWithPerson ? limit : 2 * limit);
     if (isFull || (searched += 1) > SEARCHED_ROWS || characters > CONTEXT_CHARACTERS) break;
     const span = spanIn(row.id);
-    const isPersons = row.status === "received" || isPersonsOwn(row);
+    const isPersons = isCustomers(messageOf(row), row);
     const isLater = isPersons ? row.position > group.first : span !== undefined && span.last >= group.first;
     if (isLater || own.has(row.position) || isUnseen(messageOf(row))) continue;
     if (span !== undefined && span.slot !== FALLBACK_SLOT && !isPersons) answered.push(span);
@@ -151,7 +157,7 @@ export async function withLinked(
     const stored = messageOf(row);
     addOwnSince(stored.time);
     if (isFull() || (searched += 1) > SEARCHED_ROWS || characters > CONTEXT_CHARACTERS) break;
-    const message = stored.status === "received" || isPersonsOwn(row) ? { ...stored, role: "user" } : stored;
+    const message = isCustomers(stored, row) ? { ...stored, role: "user" } : stored;
     if (isUnseen(message) || isPrivate(context, message)) continue;
     merged.push({ message, showsPictures: false });
     characters += row.json.length;
@@ -216,7 +222,7 @@ async function loadContext(engine: Engine, selected: readonly Selected[]): Promi
     }
     // In a group, the model must be able to tell the members apart.
     const { sender, senderName = sender, address, direction } = message;
-    const author = direction === "in" && (sender ?? address) !== address ? `${senderName}: ` : "";
+    const author = role === "user" && direction === "in" && (sender ?? address) !== address ? `${senderName}: ` : "";
     items.push({ role, text: author + text, ...(role === "user" && pictures.length > 0 && { pictures }) });
     characters += text.length;
   }

@@ -7,17 +7,19 @@ import type { Lease } from "./lease.ts";
 const REJECTION =
   /image|picture|\bvision|modal|media.?type|file part|content.{0,40}\b(string|type)|too large|bad request|\b(400|41[35]|422)\b/i;
 
+/** Matches the errors of a model that is unavailable, whatever the request contains. */
+const OUTAGE = /overload|unavailable|rate.?limit|timed? ?out|connect|fetch failed|\b(40[138]|429|5\d\d)\b/i;
+
 /** The last position of the newest turn that failed with such an error, by endpoint and person. A restart clears it. */
 const rejected = new LRUCache<string, number>({ max: 10_000 });
 
 const keyOf = ({ endpoint, offer }: Lease): string => `${endpoint}/${offer.task.personId}`;
 
+/** An error that names no cause counts as a rejection before the last attempt. */
 export function noteRejection(lease: Lease, problem: string): void {
-  if (REJECTION.test(problem)) rejected.set(keyOf(lease), lease.group.last);
+  const isLastChance = lease.attempt + 1 === lease.terms.attempts && !OUTAGE.test(problem);
+  if (REJECTION.test(problem) || isLastChance) rejected.set(keyOf(lease), lease.group.last);
 }
 
-/** Returns the position after which pictures are attached. The last attempt has none, whatever the errors said. */
-export function picturesAfter(lease: Lease): number {
-  const { attempt, terms } = lease;
-  return attempt > 1 && attempt === terms.attempts ? Infinity : (rejected.get(keyOf(lease)) ?? 0);
-}
+/** Returns the position after which pictures are attached. */
+export const picturesAfter = (lease: Lease): number => rejected.get(keyOf(lease)) ?? 0;

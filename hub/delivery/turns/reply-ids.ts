@@ -9,7 +9,7 @@ export interface Span {
   readonly last: number;
 }
 
-/** The reply slot of the fallback text that follows a failed turn. `sideOf` also depends on this value. */
+/** The reply slot of the fallback text that follows a failed turn. `authorOf` also depends on this value. */
 export const FALLBACK_SLOT = "fallback";
 
 const REPLY_ID = /^re_(\d+)_(\d+)_(\w+?)_/;

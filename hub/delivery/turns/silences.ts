@@ -1,23 +1,22 @@
 import {
+  authorOf,
   findRow,
   isUnreadable,
   type Message,
   messageOf,
   newestRows,
   type Person,
+  settledUpTo,
   sideOf,
 } from "../../history/internal.ts";
 import type { Context } from "../context.ts";
+import { REFLEX_MS, ROUNDING_MS } from "../receive/automatic.ts";
 import type { TurnRules } from "../turn-schema.ts";
-import { type Group, isInGroup, isPrivate, settledUpTo } from "./grouping.ts";
+import { type Group, isInGroup, isPrivate } from "./grouping.ts";
 import { spanIn } from "./reply-ids.ts";
 
 // Decides whether a bot stays silent on a turn (ADR 57). It reads only the history, so a restart changes nothing.
 
-/** A response that is faster than this is assumed to come from a machine. */
-const REFLEX_MS = 2000;
-/** Channels round their times down to seconds. */
-const ROUNDING_MS = 1000;
 /** A pause of this length ends an exchange. */
 const PAUSE_MS = 15 * 60_000;
 /**
@@ -32,11 +31,7 @@ const SEARCHED_ROWS = 1000;
 
 const timeOf = ({ time }: Message): number => Date.parse(time);
 
-/** Returns whether a human agent wrote a message, either in the channel's own app or with their name as `sender`. */
-export function isHumanReply(message: Message): boolean {
-  if (message.postedBy !== undefined) return message.postedBy === "human" && message.reaction === undefined;
-  return message.sender !== undefined && sideOf(message) === "reply" && spanIn(message.id) === undefined;
-}
+export const isHumanReply = (message: Message): boolean => authorOf(message) === "agent" && sideOf(message) === "reply";
 
 /** Returns whether a turn is talk among the members of a group, none of which is addressed to the bot. */
 export async function isOverheard(context: Context, person: Person, messages: readonly Message[]): Promise<boolean> {

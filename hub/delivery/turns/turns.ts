@@ -62,6 +62,7 @@ export class Turns implements PulledStep {
   readonly #take: (hub: HubUrl, request: Named<Terms>) => Promise<schema.LeasedTurn[]>;
   readonly #settle: AtOwner<Batch, string[]>;
   readonly #fail: AtOwner<Named<schema.FailRequest>, void>;
+  readonly #pass: AtOwner<Named<schema.HandOverRequest>, void>;
   readonly #reply: AtOwner<Named<{ request: schema.ReplyRequest; options: ReplyOptions }>, Message>;
   readonly #select: AtOwner<Named<schema.ContextRequest>, Selected[]>;
   /** Notes that a damaged history has failed the running attempt, which is not the worker's fault. */
@@ -90,6 +91,7 @@ export class Turns implements PulledStep {
     this.#take = hubs.atHub("takeTurns", async ({ name, ...terms }) => this.#of(this.#require(name).name).take(terms));
     this.#settle = hubs.atOwner("settleTurns", (batch) => this.#settleHere(batch), routing);
     this.#fail = hubs.atOwner("failTurn", (request) => this.#failHere(request), routing);
+    this.#pass = hubs.atOwner("handOverTurn", (request) => this.#passHere(request), routing);
     this.#reply = hubs.atOwner("reply", (job) => this.#replyHere(job.name, job.request, job.options), routing);
     const select = async ({
       name,
@@ -139,6 +141,19 @@ export class Turns implements PulledStep {
   async fail(name: string, given: unknown): Promise<void> {
     const request = checked("request", schema.FailRequest, given);
     await this.#fail(this.#partitionOf(request.lease), { name, ...request });
+  }
+
+  /** Hands the person of a turn to a human. The turn can still reply. */
+  async handOver(name: string, given: unknown): Promise<void> {
+    const { lease } = checked("request", schema.HandOverRequest, given);
+    this.#context.engine.hubs.require("turnHandovers");
+    await this.#pass(this.#partitionOf(lease), { name, lease });
+  }
+
+  /** Returns how long a human's reply keeps every bot silent. It is 0 unless the workers of all of them ask for that. */
+  get silenceMs(): number {
+    const bots = this.#endpoints.all().filter(({ pull, types }) => pull === true && types === undefined);
+    return bots.length === 0 ? 0 : Math.min(...bots.map(({ rules }) => rules?.silenceMs ?? 0));
   }
 
   async reply(name: string, given: unknown, options: ReplyOptions = {}): Promise<Message> {
@@ -286,6 +301,11 @@ export class Turns implements PulledStep {
     const fault = { problem: FAILED, detail: problem && storableText(problem), isFinal: final };
     if (lease !== undefined) leases?.fail(lease, problem === undefined && final !== true ? undefined : fault);
     return Promise.resolve();
+  }
+
+  async #passHere({ name, lease }: Named<schema.HandOverRequest>): Promise<void> {
+    const { pseudonym } = this.#lease(name, lease).offer.task;
+    await this.#context.engine.directory.update(pseudonym, { handledBy: "human", reason: "requested", lease });
   }
 
   async #replyHere(name: string, request: schema.ReplyRequest, options: ReplyOptions): Promise<Message> {

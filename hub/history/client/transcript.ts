@@ -1,6 +1,7 @@
 import { Readable } from "node:stream";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import { ConcordError } from "../../../common/errors.ts";
+import { authorOf } from "../model/author.ts";
 import type { Backend } from "../model/backend.ts";
 import { LIMITS } from "../model/limits.ts";
 import { JsonCopier, tooLarge } from "../model/plain-input.ts";
@@ -166,8 +167,10 @@ export async function entryOf(
   return { role: speakerOf(message), text: linesOf(whole, { quoted }).join("\n"), content, message };
 }
 
-/** Returns the role for a model. An outgoing message with a custom role, such as a staff role, is the assistant's. */
-function speakerOf({ role = "", direction }: Message): TranscriptEntry["role"] {
+/** Returns the role for a model. The shop's own posts, and outgoing messages with a custom role, are the assistant's. */
+function speakerOf(message: Message): TranscriptEntry["role"] {
+  const { role = "", direction } = message;
+  if (direction === "in" && authorOf(message) !== "customer") return "assistant";
   return SPEAKERS.get(role) ?? (direction === "out" ? "assistant" : "user");
 }
 

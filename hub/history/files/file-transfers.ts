@@ -34,10 +34,25 @@ export class FileTransfers {
     return this.#store(key, this.admitReceived?.(key.id, content) ?? content, options);
   }
 
+  /** Gives a person a copy of another's attachment, under the same id. It does nothing if there is none to copy. */
+  async copy(from: string, to: string, id: string): Promise<void> {
+    const find = (name: string): Promise<Download | undefined> =>
+      this.download(name, id).catch((error: unknown) =>
+        isNotFound(error) ? undefined : Promise.reject(error as Error),
+      );
+    const source = (await find(to)) === undefined ? await find(from) : undefined;
+    const key = source && (await this.#keyOf(to, true));
+    if (source !== undefined && key !== undefined) await this.#store(key, source.content, source, id);
+  }
+
   /** Stores an attachment. It takes as long as its caller wants, so closing does not wait. */
-  #store(key: PersonKey, content: AsyncIterable<Uint8Array>, options: UploadOptions): Promise<FileInfo> {
+  #store(
+    key: PersonKey,
+    content: AsyncIterable<Uint8Array>,
+    options: UploadOptions,
+    id = newAttachmentId(),
+  ): Promise<FileInfo> {
     const { attachments, cleanup, keys } = this.#people.services;
-    const id = newAttachmentId();
     return cleanup.upload(key.id, id, async () => {
       const info = await attachments.write(key, id, content, options);
       if ((await this.#people.keyOf(keys.pseudonymOf(key.name)))?.id !== key.id) throw erased();

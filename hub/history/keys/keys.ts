@@ -54,6 +54,10 @@ export interface Activity {
   waiting?: Stamp | undefined;
   /** The message that started the person's wait for a human. It applies while a human handles them. */
   asked?: Stamp | undefined;
+  /** The person's newest message. Only a reply in its conversation, or one through a channel, can reach them. */
+  question?: { readonly position: number; readonly conversation: string; readonly isInChat: boolean } | undefined;
+  /** An agent's newest reply. */
+  agentReply?: (Stamp & { readonly conversation: string }) | undefined;
   /** The position of a human's latest reply. It is recorded only while the handling has `askedMs`. */
   answered?: number | undefined;
   /** Whether the recent messages show that an address has its country code. It is valid only as of `changed`. */

@@ -56,9 +56,15 @@ export type Session = Static<typeof Session>;
 /** Describes the caller. If `--auth=off` has ignored the token, it has no fields. */
 export const Identity = Type.Object({
   user: optional(name("The Concord user of an application's token.")),
+  displayName: optional(text("The name with which the user signs their replies in the console, if they have set one.")),
   person: optional(name("The person of a person's token.")),
   verbs: optional(verbs("The actions that a person's token permits.")),
   conversations,
   expiresAt: optional(text("When a person's token expires, in UTC.")),
 });
 export type Identity = Static<typeof Identity>;
+
+export const IdentityPatch = Type.Object(
+  { displayName: Type.String({ maxLength: 200, description: "An empty name restores the user's own." }) },
+  CLOSED,
+);

@@ -137,6 +137,9 @@ export const Message = Type.Object({
   postedBy: optional(
     Type.Enum(["human", "bot"], { description: "Who has written it for the account, if not through the hub." }),
   ),
+  automatic: optional(
+    Type.Boolean({ description: "The channel has sent it by itself, as a greeting or away message." }),
+  ),
   placeholder: optional(Type.Boolean({ description: "The channel has withheld the content. It may follow." })),
   synced: optional(Type.Boolean({ description: "The message is from the channel's sync of earlier chats." })),
   choice: optional(text("The id of the choice that the person picked.")),
@@ -258,6 +261,9 @@ export const PersonInfo = Type.Object({
   handoverReason: optional(HandoverReason),
   lastActive: optional(text("The time of the newest message. Bulk and scheduled messages do not count.")),
   waitingSince: optional(text("The time of the oldest received message that has no reply.")),
+  conversation: optional(text("The conversation in which the person last wrote.")),
+  lastAgentReply: optional(text("The time of a human's newest reply there, unless they have handed back since.")),
+  silentUntil: optional(text("If `lastAgentReply` silences every bot, the time at which that ends.")),
   last: optional(Message),
 });
 export type PersonInfo = Static<typeof PersonInfo>;

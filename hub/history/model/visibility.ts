@@ -1,7 +1,10 @@
 import type { PersonInfo } from "./schema.ts";
 
+const INTERNAL = ["attributes", "heldBy", "handoverReason", "conversation", "lastAgentReply", "silentUntil"] as const;
+
 /** Removes the fields that only staff may see. */
 export function withoutInternals(info: PersonInfo): PersonInfo {
-  const { attributes: _, heldBy: _heldBy, handoverReason: _reason, ...own } = info;
+  const own = { ...info };
+  for (const field of INTERNAL) delete own[field];
   return own;
 }

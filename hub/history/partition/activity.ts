@@ -1,5 +1,6 @@
 import { truncateText } from "../../../common/text/truncate.ts";
 import type { Activity, PersonKey, Stamp } from "../keys/keys.ts";
+import { authorOf, isPlanned } from "../model/author.ts";
 import { LIMITS } from "../model/limits.ts";
 import { isLive } from "../model/row.ts";
 import type { Message } from "../model/schema.ts";
@@ -12,24 +13,32 @@ const SKEW_MS = 60_000;
 /** An imported message that was older than this when its history was created does not wait for a reply. */
 const ARCHIVED_MS = 30 * 86_400_000;
 export const ADDRESSES_MAX = 16;
-/** Matches the ids that `replyId` gives to the replies of turns. */
-const TURN_REPLY = /^re_\d+_\d+_/;
-/** Matches the id of the fallback text that follows a failed turn. It does not count as a reply. */
-const FALLBACK = /^re_\d+_\d+_fallback_/;
 
-function isActive({ bulk, campaign, time, sendAt = time, reaction, direction, role }: Message): boolean {
-  const isAutomatic = bulk === true || campaign !== undefined || sendAt > time;
-  return !isAutomatic && reaction === undefined && (direction !== undefined || role !== "system");
-}
+const isActive = (message: Message): boolean =>
+  !isPlanned(message) &&
+  message.reaction === undefined &&
+  (message.direction !== undefined || message.role !== "system");
 
 /** Returns whether a message is from the person or is a reply, or undefined if it cannot start or end a wait. */
 export function sideOf(message: Message): "person" | "reply" | undefined {
-  const { direction, role, status, group, synced, postedBy } = message;
+  const { direction, role, status, group, synced, transactional } = message;
   if (!isActive(message) || group !== undefined || status === "failed" || status === "interrupted") return undefined;
-  if (direction === undefined ? role === "assistant" : direction === "out")
-    return FALLBACK.test(message.id) ? undefined : "reply";
-  return (direction === undefined ? role === "user" : synced !== true && postedBy === undefined) ? "person" : undefined;
+  const author = authorOf(message);
+  if (author === "customer") return synced === true ? undefined : "person";
+  // An application may answer with a transactional message, as a bot does.
+  if (author === "automatic") return transactional === true ? "reply" : undefined;
+  return direction !== undefined || role === "assistant" ? "reply" : undefined;
 }
+
+export const questionOf = ({ position, conversation, account }: Message): Activity["question"] => ({
+  position,
+  conversation,
+  isInChat: account === undefined,
+});
+
+/** Returns whether a reply can reach a person. One without an account appears only in its own web chat. */
+export const reaches = ({ account, conversation }: Message, question: Activity["question"]): boolean =>
+  account !== undefined || question === undefined || (question.isInChat && question.conversation === conversation);
 
 export const handoverOf = ({ profile }: PersonKey): number =>
   profile.handledBy === "human" ? (profile.handledSince ?? 0) : Infinity;
@@ -48,13 +57,11 @@ export function waitOf(key: PersonKey, { asked, waiting, active, answered = 0 }:
   return isAsked ? { timeMs, position } : undefined;
 }
 
-/**
- * Returns whether a human wrote a reply: it has a `sender`, or it follows a handover and is not a channel message with
- * the role `assistant`. The reply of a turn never counts.
- */
-export const isByHuman = ({ id, position, sender, direction, role }: Message, key: PersonKey): boolean =>
-  !TURN_REPLY.test(id) &&
-  (sender !== undefined || (position > handoverOf(key) && (direction === undefined || role !== "assistant")));
+/** Returns whether a reply ends the wait for a human. After a handover, an unknown author is taken for a help desk. */
+export function isByHuman(message: Message, key: PersonKey): boolean {
+  const author = authorOf(message);
+  return author === "agent" || (author === "unknown" && message.position > handoverOf(key));
+}
 
 /**
  * Returns whether a message is ordered by arrival. Live channel messages are, because channel timestamps are coarse.
@@ -88,6 +95,9 @@ export function applyChange(activity: Activity, message: Message, key: PersonKey
   activity.number = numberAfter(message, activity.number);
   if (activity.stale === "all") return;
   if (position === changed) {
+    // Releases up to 0.4.0 started waits without recording their conversation.
+    const isUnrecorded = (activity.question?.position ?? 0) < ((activity.waiting ?? activity.asked)?.position ?? 0);
+    if (isUnrecorded && message.account === undefined) activity.stale = "recent";
     if (isLive(message)) addMessage(activity, message, key);
   } else if (!isLive(message)) removeMessage(activity, message);
   else if (message.direction === "in") addNames(activity, message, stampOf(message));
@@ -130,11 +140,15 @@ export function addToRecent(activity: Activity, message: Message, stamp: Stamp, 
     // The person was marked as done because of a reply that has failed since.
     activity.waiting = activity.asked = { timeMs, position: message.changed };
   const isImported = timeMs < key.createdMs - ARCHIVED_MS || isBefore(timeMs, activity.active);
-  if (side === "person" && activity.waiting === undefined && (isInOrder(message) || !isImported)) {
-    activity.waiting = stamp;
-    if (activity.asked === undefined || position <= handoverOf(key)) activity.asked = stamp;
-  } else if (side === "reply" && (isInOrder(message) || !isBefore(timeMs, activity.waiting ?? activity.asked))) {
+  const isLate = !isInOrder(message) && isBefore(timeMs, activity.waiting ?? activity.asked);
+  if (side === "person" && (isInOrder(message) || !isImported)) {
+    activity.question = questionOf(message);
+    const isFirst = activity.waiting === undefined;
+    activity.waiting ??= stamp;
+    if (isFirst && (activity.asked === undefined || position <= handoverOf(key))) activity.asked = stamp;
+  } else if (side === "reply" && !isLate && reaches(message, activity.question)) {
     activity.waiting = undefined;
+    if (authorOf(message) === "agent") activity.agentReply = { ...stamp, conversation: message.conversation };
     if (isByHuman(message, key)) {
       activity.asked = undefined;
       if (key.profile.handling?.askedMs !== undefined) activity.answered = position;

@@ -1,7 +1,18 @@
 import type { Activity, PersonKey } from "../keys/keys.ts";
 import { isLive, messageOf } from "../model/row.ts";
+import type { Message } from "../model/schema.ts";
 import { ignoreDamage } from "../parquet/files.ts";
-import { addMessage, addToRecent, handoverOf, isByHuman, isInOrder, sideOf, stampOf } from "../partition/activity.ts";
+import {
+  addMessage,
+  addToRecent,
+  handoverOf,
+  isByHuman,
+  isInOrder,
+  questionOf,
+  reaches,
+  sideOf,
+  stampOf,
+} from "../partition/activity.ts";
 import type { Person } from "../partition/person.ts";
 import { blockAt, blocksIn, consistently, type FileFilter } from "../partition/reads.ts";
 
@@ -22,6 +33,8 @@ export async function repairActivity(person: Person): Promise<void> {
         first === 1
           ? { messages: 0, receivedMs: old.receivedMs }
           : { ...old, stale: undefined, waiting: undefined, asked: undefined, answered: undefined };
+      if ((old.agentReply?.position ?? 0) >= first) activity.agentReply = undefined;
+      if ((old.question?.position ?? 0) >= first) activity.question = undefined;
       for await (const { rows } of blocksIn(person, { first, last: person.tail.changed }, skips))
         for (const message of rows.filter(isLive).map(messageOf))
           if (first === 1) addMessage(activity, message, key);
@@ -58,17 +71,24 @@ export async function completeActivity(person: Person): Promise<void> {
   return completeActivity(person);
 }
 
-/** Returns the position of the newest reply before which no message can be waiting, or 1. */
+/** Returns the position of the newest answered message before which none can be waiting, or 1. */
 async function startOfRecent(person: Person, key: PersonKey, skips: FileFilter): Promise<number> {
   let hasAsked = false;
+  let replies: Message[] = [];
   for (let last = person.tail.changed; last > 0;) {
     const { first, rows } = await blockAt(person, last, skips);
     for (const row of rows.filter((each) => each.position <= last && isLive(each)).reverse()) {
       const message = messageOf(row);
       if (!isInOrder(message) && person.activity.isShuffled === true) continue;
       const side = sideOf(message);
-      if (side === "reply" && (hasAsked || isByHuman(message, key))) return row.position;
-      if (side === "person" && row.position <= handoverOf(key)) hasAsked = true;
+      const isAnswer = side === "reply" && (hasAsked || isByHuman(message, key));
+      // A reply through a channel always counts, so the message that it answers need not be found.
+      if (isAnswer && message.account !== undefined) return row.position;
+      if (isAnswer) replies.push(message);
+      if (side !== "person") continue;
+      if (replies.some((reply) => reaches(reply, questionOf(message)))) return row.position;
+      replies = [];
+      hasAsked ||= row.position <= handoverOf(key);
     }
     last = first - 1;
   }

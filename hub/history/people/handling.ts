@@ -19,6 +19,13 @@ export function holdOf({
   return handling !== undefined && handling.by === handledBy && handling.since === handledSince ? handling : {};
 }
 
+/**
+ * Returns the last change that a human has handled, by taking the person over, handing them back or marking them as
+ * done.
+ */
+export const settledUpTo = ({ handledBy, handledSince = 0, handling }: Profile): number =>
+  handledBy === "human" ? Infinity : Math.max(handledSince, handling?.doneAt ?? 0);
+
 /** Rejects a change if the person has written a message after the change number `seen`. */
 export async function checkSeen(person: Person, seen: number): Promise<void> {
   for await (const { rows } of blocksIn(person, { first: seen + 1, last: person.tail.changed }))

@@ -2,14 +2,18 @@ import { isoTime } from "../../../common/text/iso-time.ts";
 import type { Activity, PersonKey } from "../keys/keys.ts";
 import type { PersonInfo } from "../model/schema.ts";
 import { repairActivity } from "./activity-repair.ts";
-import { holdOf } from "./handling.ts";
+import { holdOf, settledUpTo } from "./handling.ts";
 import { addressesOf, waitOf } from "../partition/activity.ts";
 import type { Person } from "../partition/person.ts";
 
 /** Describes a person, except for `linked` and `last`. */
 export function infoFrom(key: PersonKey, activity: Activity, changed: number): PersonInfo {
   const { profile } = key;
-  const { author, language, active } = activity;
+  const { author, language, active, question, agentReply } = activity;
+  const isOfAgent =
+    agentReply !== undefined &&
+    agentReply.position > settledUpTo(profile) &&
+    agentReply.conversation === (question ?? agentReply).conversation;
   const waiting = waitOf(key, activity);
   const fields = {
     displayName: profile.displayName ?? author?.name ?? profile.recipientName,
@@ -23,6 +27,8 @@ export function infoFrom(key: PersonKey, activity: Activity, changed: number): P
     handoverReason: holdOf(profile).reason,
     lastActive: active && isoTime(active.timeMs),
     waitingSince: waiting && isoTime(waiting.timeMs),
+    conversation: question?.conversation,
+    lastAgentReply: isOfAgent ? isoTime(agentReply.timeMs) : undefined,
   };
   const present = Object.entries(fields).filter(([, value]) => value !== undefined);
   return { name: key.name, changed, historyId: key.id, ...Object.fromEntries(present) };

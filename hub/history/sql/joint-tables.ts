@@ -1,5 +1,6 @@
 import { blobValue } from "@duckdb/node-api";
-import type { SqlQuery } from "../model/schema.ts";
+import { authorOf } from "../model/author.ts";
+import type { Message, SqlQuery } from "../model/schema.ts";
 import { type Database, LINES } from "./database.ts";
 import type { JointChange, Reads, TableName, View } from "./joint.ts";
 import { scansOf } from "./plan.ts";
@@ -49,12 +50,22 @@ export async function changeJoint(database: Database, change: JointChange): Prom
   }
   const fields = JSON.stringify(
     types,
-    change.columns.filter((column) => column !== "message"),
+    change.columns.filter((column) => column !== "message" && column !== "author"),
   );
   database.size += change.lines.length;
+  const hasAuthor = change.columns.includes("author");
+  // Each line then starts with its author, which is not a field of the message.
+  const lines = hasAuthor
+    ? change.lines.replaceAll(/[^\n]+/g, (line) => authorOf(JSON.parse(line) as Message) + line)
+    : change.lines;
+  const json = hasAuthor ? "line[strpos(line, '{'):]" : "line";
+  const more = [
+    change.columns.includes("message") && `${json} as message`,
+    hasAuthor && "split_part(line, '{', 1) as author",
+  ];
   await database.write(
-    `insert into ${name} by name select fields.* ${change.columns.includes("message") ? ", line as message" : ""}
-     from (select json_transform(line, '${fields}') as fields, line from ${LINES})`,
-    [blobValue(Buffer.from(change.lines).subarray(0, -1))],
+    `insert into ${name} by name select ${["fields.*", ...more].filter(Boolean).join()}
+     from (select json_transform(${json}, '${fields}') as fields, line from ${LINES})`,
+    [blobValue(Buffer.from(lines).subarray(0, -1))],
   );
 }

@@ -1,4 +1,5 @@
 import type { Period, Selection } from "../parquet/select.ts";
+import { AUTHOR_FIELDS } from "../model/author.ts";
 import type { MissingPerson } from "../model/partial.ts";
 import { tooLarge } from "../model/plain-input.ts";
 import { JOINT_TYPES, PEOPLE_TYPES } from "./table.ts";
@@ -94,13 +95,16 @@ class TableContents {
 
   /**
    * Clears the table if it lacks a needed column. Opening the files is the slowest part, so a reload also takes every
-   * other column, except `message` unless it is needed.
+   * other column, except `message` and `author`, which are slow to load.
    */
   *widen(needed: readonly string[]): Generator<JointChange> {
     if (needed.every((name) => this.#columns.includes(name))) return;
     const isFirst = this.#versions.size === 0;
     this.#columns = Object.keys(JOINT_TYPES).filter(
-      (name) => needed.includes("message") || needed.includes(name) || (!isFirst && name !== "message"),
+      (name) =>
+        (needed.includes("message") && name !== "author") ||
+        needed.includes(name) ||
+        (!isFirst && name !== "message" && name !== "author"),
     );
     this.#versions.clear();
     this.bytes = 0;
@@ -125,7 +129,8 @@ class TableContents {
     for (const name of wanted.keys()) this.#versions.set(name, UNKNOWN);
     // `bytes` includes replaced rows, which should evict the database from the cache but not fail the query.
     const limit = bytesMax + (stale.length > 0 ? this.bytes : 0);
-    const fields = columns.includes("message") ? undefined : columns.filter((name) => name !== "person");
+    const stored = columns.flatMap((name) => (name === "author" ? AUTHOR_FIELDS : name === "person" ? [] : name));
+    const fields = columns.includes("message") ? undefined : [...new Set(stored)];
     const known = missing.length;
     for await (const lines of rows.read(wanted, fields, missing)) {
       if ((this.bytes += lines.length) > limit)

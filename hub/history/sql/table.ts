@@ -31,6 +31,7 @@ export const JOINT_TYPES = {
   sendAt: "TIMESTAMPTZ",
   error: "JSON",
   message: "JSON",
+  author: "VARCHAR",
 } as const;
 
 /** The columns of the table `people`. They are the fields of `PersonInfo`. */

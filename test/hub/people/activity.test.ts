@@ -35,6 +35,44 @@ async function waitingSince(engine: Engine): Promise<string | undefined> {
   return info.waitingSince;
 }
 
+test("only a reply that can reach a person ends their wait, however the activity is built", async () => {
+  await using rig = await TestHistory.open();
+  const { engine } = rig;
+  const waits = async (forget?: "question") => {
+    const live = await waitingSince(engine);
+    await engine.runner.read(engine.pseudonymOf(ANN), (person) => {
+      Object.assign(person.activity, forget ? { question: undefined } : { stale: "recent" });
+    });
+    expect(await waitingSince(engine)).toBe(live);
+    return live !== undefined;
+  };
+  const note = (conversation: string) => ({ conversation, role: "assistant", sender: "Maria", text: "Done" });
+  await add(engine, IN, note("tools"), note("shop"));
+  expect(await waits()).toBe(true);
+  await add(engine, { ...OUT, postedBy: "bot", automatic: true });
+  expect(await waits()).toBe(true);
+  await add(engine, OUT, { conversation: "web", role: "user", text: "Hello" });
+  // A hub of 0.4.0 records no conversation.
+  expect(await waits("question")).toBe(true);
+  await add(engine, note("tools"));
+  expect([await waits(), (await engine.getPerson(ANN)).conversation]).toEqual([true, "web"]);
+  const { time } = await add(engine, note("web"));
+  expect([await waits(), (await engine.getPerson(ANN)).lastAgentReply]).toEqual([false, time]);
+});
+
+test.each<[string, Partial<MessageInput>, boolean]>([
+  ["a help desk without a sender", {}, false],
+  ["the channel's own app", { postedBy: "human" }, false],
+  ["an order system", { transactional: true, sender: "Shop" }, true],
+  ["another app's bot", { postedBy: "bot" }, true],
+])("after a handover and a message of %s, a person waits: %j", async (_, fields, waits) => {
+  await using rig = await TestHistory.open();
+  await add(rig.engine, IN);
+  await rig.engine.updatePerson(ANN, { handledBy: "human" });
+  await add(rig.engine, { ...OUT, ...fields });
+  expect((await waitingSince(rig.engine)) !== undefined).toBe(waits);
+});
+
 test("a person waits from their oldest unanswered message, and again from then if the reply fails", async () => {
   await using rig = await TestHistory.open();
   const { engine } = rig;

@@ -1,3 +1,4 @@
+import type { PersonInfo } from "../../../hub/history/model/schema.ts";
 import type { Shop } from "./shop.ts";
 import { chosen, type Event, type Events, type Step } from "./step.ts";
 import { pathOf, Violation } from "./world.ts";
@@ -29,6 +30,8 @@ interface Agents {
   /** The password is null after a removal. */
   readonly passwords: Map<string, string | null>;
   readonly sessions: Session[];
+  /** The names that agents have chosen for their replies. */
+  readonly names: Map<string, string>;
 }
 
 const AGENTS = new WeakMap<Shop, Agents>();
@@ -36,7 +39,7 @@ const AGENTS = new WeakMap<Shop, Agents>();
 function agentsOf(shop: Shop): Agents {
   const [known, restores] = [AGENTS.get(shop), shop.counts["restore"]];
   if (known !== undefined && known.restores === restores) return known;
-  return AGENTS.set(shop, { restores, passwords: new Map(), sessions: [] }).get(shop)!;
+  return AGENTS.set(shop, { restores, passwords: new Map(), sessions: [], names: new Map() }).get(shop)!;
 }
 
 const nameOf = ({ choice }: Step): string => (choice % 5 === 0 ? "tom" : "maria");
@@ -112,7 +115,44 @@ const work: Event = async (shop, step) => {
   return `${name} works with a session that is ${isOver ? "over" : "open"}`;
 };
 
+/** Two agents use one browser in turn, and then other devices. Each keeps their own name. */
+const rename: Event = async (shop, step) => {
+  const { sessions, names } = agentsOf(shop);
+  const open = sessions.filter((each) => !each.isEnded && isFresh(each));
+  const session = chosen(open, step);
+  if (session === undefined) return undefined;
+  const displayName = `Shift ${shop.world.step}`;
+  session.usedMs = performance.now();
+  const { ok } = await shop.call("PATCH /me", { displayName }, { token: session.token, allows: [404, 405] });
+  if (!ok) return undefined;
+  names.set(session.name, displayName);
+  for (const each of open.filter(({ name }) => names.has(name))) {
+    each.usedMs = performance.now();
+    const { body } = await shop.call<{ displayName?: string }>("GET /me", undefined, { token: each.token });
+    if (body.displayName !== names.get(each.name)) throw new Violation("staff", "an agent has another name", each.name);
+  }
+  return `${session.name} takes the name ${displayName}`;
+};
+
+/** A temporary agent takes a customer over, and the shop removes that agent with the command. */
+const leave: Event = async (shop, step) => {
+  const { world, site, staff } = shop;
+  const person = chosen(world.historiesOf(step.human), step);
+  if (person === undefined || world.hasDamage || shop.full !== undefined) return undefined;
+  const name = `temp-${world.step}`;
+  await using admin = site.admin();
+  await admin.access.putRole(`${name}:agent`, { permissions: PERMISSIONS } as never);
+  await admin.access.putUser(name, { roles: [`${name}:agent`] });
+  const patch = { handledBy: "human", heldBy: name } as const;
+  staff.apply((await shop.call<PersonInfo>(`PATCH ${pathOf(person)}`, patch)).body, patch);
+  staff.release(name);
+  await site.command("agent", "remove", name);
+  return `${name} takes ${person} over, and leaves the shop`;
+};
+
 export const AGENT_EVENTS: Events = {
+  "choose a name": [1, rename],
+  "agent leaves": [1, leave],
   "sign in": [3, signIn],
   "sign out": [1, signOut],
   "end an agent's access": [1, endAccess],

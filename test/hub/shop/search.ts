@@ -62,6 +62,8 @@ const STAFF_THEMES = [
   ["hand over", "take over", "hand back", "done", "done too early", "colleague's reply"],
   ["hand over", "take over", "done", "help desk outage"],
   ["failed turn", "take over", "hand back", "done", "help desk outage"],
+  ["hand over", "take over", "hand back", "shipping notice", "colleague's reply"],
+  ["hand over", "done", "instant reply", "owner's reply", "note elsewhere", "colleague's reply"],
   Object.keys(AGENT_EVENTS),
 ];
 

@@ -12,6 +12,7 @@ import type * as Restore from "../../../hub/history/restore-backup.ts";
 import type * as Server from "../../../hub/server.ts";
 import type * as Store from "../../../node/index.ts";
 import { AdminClient } from "../../../node/client/admin-client.ts";
+import { Child } from "../../support/child.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { until } from "../../support/wait.ts";
 import type { Machine } from "./machine.ts";
@@ -149,6 +150,13 @@ export class Site implements AsyncDisposable {
 
   admin(): AdminClient {
     return new AdminClient(this.#storeUrl, { credentials: { token: this.tokens.root } });
+  }
+
+  /** Runs a subcommand of `concord hub` that calls the store. */
+  async command(...words: string[]): Promise<void> {
+    const flags = [`--endpoints=${this.#storeUrl}`, `--token-file=${this.#tokenFile}`];
+    const program = join(this.#deployment.checkout, "node/cli/concord.js");
+    await new Child(process.execPath, [program, "hub", ...words, ...flags]).output();
   }
 
   async areAllRefusing(): Promise<boolean[]> {

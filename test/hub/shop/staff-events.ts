@@ -12,6 +12,10 @@ import { type Hold, pathOf, Violation } from "./world.ts";
 
 const COLLEAGUES = ["Maria", "Tom"];
 const FALLBACK = "Sorry, a colleague will answer";
+const GREETING = "Thank you for writing";
+const OWNERS_REPLY = "This is the owner";
+/** A conversation in which no customer writes. */
+const NOTES = "tools";
 const TURN_WAIT_MS = 30;
 const UNHELD: Hold = { by: "bot", doneAt: 0, told: [] };
 
@@ -72,7 +76,7 @@ export class Staff {
     const by = patch.handledBy ?? "bot";
     const hold: Hold = { by, doneAt: patch.done === true ? changed : old.doneAt, told: [...old.told] };
     if (by === "human") {
-      hold.heldBy = patch.heldBy ?? old.heldBy;
+      hold.heldBy = patch.heldBy === null ? undefined : (patch.heldBy ?? old.heldBy);
       if (patch.done !== true) hold.askedAt = old.by === "human" ? old.askedAt : patch.reason && changed;
       hold.reason = old.by === "human" ? old.reason : (patch.reason ?? (patch.heldBy ? undefined : "requested"));
     }
@@ -82,6 +86,13 @@ export class Staff {
       this.#happened.set(historyId, [...(this.#happened.get(historyId) ?? []), summary]);
     }
     this.#shop.world.facts.holds[historyId] = hold;
+  }
+
+  /** Updates the world with the removal of an agent, whose customers stay with the staff. */
+  release(agent: string): void {
+    for (const [name, historyId] of this.#ids)
+      if (this.holdOf(name).heldBy === agent)
+        this.apply({ name, historyId, changed: 0 }, { handledBy: "human", heldBy: null });
   }
 
   checkTurn(person: string): void {
@@ -156,19 +167,24 @@ function mustWait(messages: readonly Message[], { by, doneAt, askedAt }: Hold): 
   const question = messages.find(({ direction, role }) => direction === "in" || (!direction && role === "user"));
   const position = question?.position ?? 0;
   const replies = messages.filter(
-    ({ direction, role, campaign, sendAt, text }) =>
+    ({ direction, role, campaign, sendAt, text, conversation }) =>
       (direction === "out" || role === "assistant") &&
       (campaign ?? sendAt) === undefined &&
-      !text?.startsWith(FALLBACK),
+      !text?.startsWith(FALLBACK) &&
+      text !== GREETING &&
+      conversation !== NOTES,
   );
+  const isByHuman = ({ sender, text }: Message) => sender !== undefined || text === OWNERS_REPLY;
   if (replies.some(({ status, changed }) => status === "failed" && changed > doneAt && doneAt > 0)) return undefined;
   const isAsked =
     askedAt !== undefined &&
-    !replies.some((each) => each.position > askedAt && each.status !== "failed" && each.sender !== undefined);
+    !replies.some((each) => each.position > askedAt && each.status !== "failed" && isByHuman(each));
   if (position <= doneAt) return isAsked ? undefined : false;
   const answers = replies.filter((each) => each.position > position && each.status !== "failed");
-  if (answers.some(({ sender }) => by === "bot" || sender !== undefined)) return isAsked ? undefined : false;
-  return question?.text !== undefined && answers.every(({ id }) => id.startsWith("re_")) ? true : undefined;
+  if (answers.some((each) => by === "bot" || isByHuman(each))) return isAsked ? undefined : false;
+  return question?.text !== undefined && answers.every(({ id, transactional }) => transactional ?? id.startsWith("re_"))
+    ? true
+    : undefined;
 }
 
 /** @param patchOf - gets the person as the caller has last seen them */
@@ -220,6 +236,47 @@ const reply: Event = async (shop, { human, channel, choice }) => {
     : shop.call("POST /messages", { ...message, account: channel, to: world.addressOf(human, channel) }));
   if (ok) note.state = "stored";
   return `${message.sender} answers ${person} with ${note.mark}`;
+};
+
+/** The shop's WhatsApp app sends a text, either by itself right after a customer's message, or typed by the owner. */
+const echo =
+  (isAutomatic: boolean): Event =>
+  async (shop, step) => {
+    const { world, channels, inbound, machine } = shop;
+    const where = { human: step.human, channel: "whatsapp", isInGroup: false } as const;
+    if (shop.full !== undefined || world.isTroubled(where)) return undefined;
+    const timestamp = String(Math.floor(machine.channelMs / 1000));
+    const story = isAutomatic ? await CUSTOMER_EVENTS["write"]![1](shop, { ...step, ...where }) : undefined;
+    const { number: to, userId } = world.facts.phones[step.human];
+    const text = { body: isAutomatic ? GREETING : OWNERS_REPLY };
+    const time = isAutomatic ? String(Math.floor(inbound.webhooks.at(-1)!.timeMs / 1000)) : timestamp;
+    const item = { id: `wamid.echo${world.step}`, to, to_user_id: userId, timestamp: time, type: "text", text };
+    const { headers, body } = channels.whatsapp.hook(
+      channels.whatsapp.delivery({ message_echoes: [item] }, "smb_message_echoes"),
+    );
+    inbound.touch(to);
+    await shop.call("POST /hooks/whatsapp", body, { headers });
+    return isAutomatic ? `${story}, and the shop's app greets them at once` : `the owner answers ${to} from the app`;
+  };
+
+const shippingNotice: Event = async (shop, { human, channel }) => {
+  const { world } = shop;
+  const [person] = world.historiesOf(human, channel);
+  if (person === undefined || ["web", "whatsapp"].includes(channel) || world.facts.damaged.has(person))
+    return undefined;
+  const note = world.note({ human, channel, outgoing: { dueMs: Date.now(), shown: 0 } });
+  const message = { id: note.mark, text: note.mark, transactional: true };
+  if ((await shop.call("POST /messages", { ...message, account: channel, to: world.addressOf(human, channel) })).ok)
+    note.state = "stored";
+  return `the order system sends the notice ${note.mark} to ${person}`;
+};
+
+const noteElsewhere: Event = async (shop, step) => {
+  const person = chosen(shop.world.historiesOf(step.human), step);
+  if (person === undefined || shop.world.facts.damaged.has(person)) return undefined;
+  const sender = step.choice % 3 === 0 ? undefined : COLLEAGUES[step.choice % 2];
+  await shop.call(`POST ${pathOf(person)}/messages`, { conversation: NOTES, role: "assistant", sender, text: "Done" });
+  return `${sender ?? "a bot"} writes into the conversation ${NOTES} of ${person}`;
 };
 
 /**
@@ -274,6 +331,10 @@ export const STAFF_EVENTS: Events = {
   done: [3, change("a colleague finishes", (_, { changed }) => ({ done: true, seen: changed }))],
   "done too early": [1, finishUnseen],
   "colleague's reply": [2, reply],
+  "instant reply": [2, echo(true)],
+  "owner's reply": [1, echo(false)],
+  "shipping notice": [3, shippingNotice],
+  "note elsewhere": [2, noteElsewhere],
   "failed turn": [4, failTurn],
   "help desk outage": [
     1.5,

@@ -1,0 +1,23 @@
+import { authorOf, messageOf, newestRows, type Person } from "../../history/internal.ts";
+
+/** A response that is faster than this is assumed to come from a machine. */
+export const REFLEX_MS = 2000;
+/** Channels round their times down to seconds. */
+export const ROUNDING_MS = 1000;
+const SEARCHED_ROWS = 20;
+
+/**
+ * Returns whether a reply from the channel's own app is the first response to a message, and came too soon to be typed.
+ * Meta marks its greetings and away messages in no other way. Both times are the channel's.
+ */
+export async function isInstantReply(person: Person, conversation: string, timeMs: number): Promise<boolean> {
+  const latestMs = timeMs % ROUNDING_MS === 0 ? timeMs + ROUNDING_MS - 1 : timeMs;
+  let searched = 0;
+  for await (const row of newestRows(person, person.tail.changed, conversation, [])) {
+    const message = messageOf(row);
+    const [author, beforeMs] = [authorOf(message), Date.parse(message.time)];
+    if (author !== "automatic" && beforeMs <= latestMs) return author === "customer" && timeMs - beforeMs < REFLEX_MS;
+    if ((searched += 1) === SEARCHED_ROWS) break;
+  }
+  return false;
+}
