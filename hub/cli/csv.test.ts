@@ -46,3 +46,8 @@ test("a long result is written in pieces that form one file", () => {
   const records = parse(Buffer.from(chunks.join("")), { bom: true, delimiter: ";" });
   expect([records.length, records[0], records.at(-1)]).toEqual([10_001, ["n", "'=name"], ["9999", "Аня; 🙂"]]);
 });
+
+test("decimal commas change only numbers", () => {
+  const result = { columns: [{ name: "n", type: "DOUBLE" }], rows: [{ n: -1.125 }, { n: 2 }, { n: "v1.5" }] };
+  expect([...csvOf(result, ";", true)].join("").split("\r\n").slice(1, 4)).toEqual(['"-1,125"', "2", '"v1.5"']);
+});

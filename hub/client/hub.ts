@@ -176,6 +176,11 @@ export class Hub extends HistoryMethods {
     return this.#get("/v1/me", {}, {}, options);
   }
 
+  /** Sets the name with which the caller signs their replies in the console. */
+  updateMe(patch: Pick<Required<Identity>, "displayName">, options?: CallOptions): Promise<Identity> {
+    return this.#call("PATCH", "/v1/me", {}, patch, "repeatable", options);
+  }
+
   /** Exchanges an agent's name and password for a token, with which to connect another client. */
   signIn(request: SignInRequest): Promise<Session> {
     return this.#call("POST", "/v1/sign-in", {}, request, "read");

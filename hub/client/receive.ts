@@ -36,9 +36,9 @@ interface Runtime {
 /** The options that are passed on to the hub. */
 const TERMS = ["quietMs", "timeoutMs", "attempts", "leaseMs", ...TURN_RULES] as const;
 const OPTIONS = [
-  "preset",
   "signal",
   "concurrency",
+  "preset",
   ...TERMS,
   "wholeAnswers",
   "repeatTools",

@@ -1,6 +1,6 @@
 import type { Context } from "./context.ts";
 
-// Keeps the hub's own records about the users who work in the console (ADR 62).
+// Keeps the hub's own records about the users who work in the console (ADR 63).
 
 /** `concord hub agent remove` creates a key with this prefix, because a hub cannot list the users of its store. */
 export const REMOVED_AGENTS = "removed-agents/";

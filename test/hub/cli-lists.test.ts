@@ -241,7 +241,10 @@ test("a dry run checks the link of a file, and an image needs no extension", asy
     );
   expect(await send("gone", "--dry-run")).toMatchObject({ status: 64, err: expect.stringContaining("status 404") });
   expect(await send("large", "--dry-run")).toMatchObject({ status: 1, err: expect.stringContaining("5 MB") });
-  expect(await send("small", "--dry-run")).toMatchObject({ status: 0, err: "" });
+  expect(await send("small", "--dry-run")).toMatchObject({
+    status: 0,
+    err: 'Warning: The account "shop" has no optOutWords, so nobody can opt out by replying STOP. Set them\n',
+  });
   await send("small");
   await expect
     .poll(() => meta.seen("4915120000043")[0]?.request.fields)

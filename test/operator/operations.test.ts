@@ -103,6 +103,12 @@ describe("operations on a cluster", () => {
     const certificate = await provideCa(name);
     await fake.ready("issued");
     expect(fake.secretValue("issued-client-ca", "tls.crt")).toBe(certificate);
+
+    fake.patchCluster("issued", { spec: { storage: { retentionPolicy: { whenDeleted: "Delete" } } } });
+    await fake.until("an owner", () => fake.get("/secrets", name)?.metadata["ownerReferences"] !== undefined);
+    await fake.ready("issued");
+    fake.delete("concord.io/concordclusters", "issued");
+    await fake.until("the issued CA to be deleted", () => fake.get("/secrets", name) === undefined);
   });
 
   test("an issuer without cert-manager is reported in the status, and the cluster keeps working", async () => {

@@ -82,6 +82,24 @@ test("each invalid row has the line on which it begins", async () => {
   ]);
 });
 
+test("a row after a cell of two lines is named as a spreadsheet counts it", async () => {
+  const { placeOf } = await read('phone,note\n+4915123456789,"two\nlines"\n\n12,');
+  expect([placeOf(2), placeOf(5)]).toEqual(["Line 2", "Row 4 (line 5)"]);
+});
+
+test.each([
+  ["?order={{v}}", "#1017", "?order=%231017"],
+  ["?q={{v}}", "ann+shop@example.com", "?q=ann%2Bshop@example.com"],
+  ["?q={{v}}&x=1", "50% & more", "?q=50%25%20%26%20more&x=1"],
+  ["?q={{v}}", "a+b%20c", "?q=a+b%20c"],
+  ["{{v}}", "#1017", "%231017"],
+  ["{{v}}", "orders/7?a=1&b=2#top", "orders/7?a=1&b=2#top"],
+])("the link %s with the cell %s is %s", (value, cell, link) => {
+  const template = { name: "t", language: "en", buttons: [{ type: "url" as const, index: 0, value }] };
+  const list = readList(`phone;v\n+4915123456789;${cell}`, { account: "shop", template }, { connector: undefined });
+  expect(list.requestOf(list.recipients[0]!).template?.buttons?.[0]?.value).toBe(link);
+});
+
 test("a quotation mark that is not closed cannot hide the next rows", async () => {
   const content = 'name,phone\n"Cy,+4915123456783\n"Di",+4915123456784';
   await expect(read(content)).rejects.toThrow("Line 2 has a quotation mark");

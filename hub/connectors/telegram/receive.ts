@@ -81,7 +81,7 @@ function posterOf(message: Fields, chat: string): Pick<MessageReceived, "postedB
   if (isByOwner && Boolean(message["sender_business_bot"])) return { postedBy: "bot" };
   const isOwn =
     fieldsOf(message["chat"])["type"] === "channel" || idOf(fieldsOf(message["sender_chat"])["id"]) === chat;
-  return isOwn ? { postedBy: "human" } : {};
+  return { postedBy: isOwn ? "human" : undefined };
 }
 
 /** Returns whether a message names or quotes the bot, or is a direct message to the channel that it serves. */

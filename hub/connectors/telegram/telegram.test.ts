@@ -551,7 +551,7 @@ test.each<[object, object]>([
   ],
   [
     { from: { id: 2 }, is_from_offline: true },
-    { kind: "echo", postedBy: "bot" },
+    { kind: "echo", postedBy: "bot", automatic: true },
   ],
   [
     { from: { id: 7 }, is_from_offline: true },

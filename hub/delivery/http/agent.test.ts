@@ -20,7 +20,7 @@ async function serve(respond: (socket: Socket) => unknown = (socket) => socket.w
     sockets.push(socket.on("error", () => undefined));
     socket.on("data", (bytes) => {
       const text = bytes.toString("latin1");
-      if (!text.startsWith("POST ")) return;
+      if (!/^(POST|GET) /.test(text)) return;
       requests.push(text);
       respond(socket);
     });
@@ -43,6 +43,16 @@ async function serve(respond: (socket: Socket) => unknown = (socket) => socket.w
     buffer((await client.open({ method: "POST", url }, context)).body);
   return { client, url, download, post, upload, sockets, requests };
 }
+
+test.each([
+  ["end", "Half"],
+  ["resetAndDestroy", "the connection was closed"],
+] as const)("a download without a length whose server calls %s gives %j", async (close, expected) => {
+  const { client, url, sockets } = await serve((socket) => socket.write("HTTP/1.1 200 OK\r\n\r\nHalf"));
+  const { body } = await client.open({ method: "GET", url }, {});
+  sockets[0]![close]();
+  expect(await buffer(body).then(String, String)).toContain(expected);
+});
 
 /** Returns a list that gets the client's socket of each request. */
 function recordWrites(): Socket[] {

@@ -102,9 +102,10 @@ export function applyChange(activity: Activity, message: Message, key: PersonKey
   } else if (!isLive(message)) removeMessage(activity, message);
   else if (message.direction === "in") addNames(activity, message, stampOf(message));
   else if (status === "failed" || status === "interrupted") {
-    if (isActive(message)) activity.stale = "recent";
+    if (isActive(message)) activity.stale = position === activity.agentReply?.position ? "all" : "recent";
   } else if (sideOf(message) === "reply") {
     // A reply that had failed or was interrupted counts again.
+    addAgentReply(activity, message);
     const since = activity.waiting ?? (isByHuman(message, key) ? activity.asked : undefined);
     if (since !== undefined && since.position < position) activity.stale = "recent";
     else if (key.profile.handling?.askedMs !== undefined && (activity.answered ?? 0) < position)
@@ -148,16 +149,21 @@ export function addToRecent(activity: Activity, message: Message, stamp: Stamp, 
     if (isFirst && (activity.asked === undefined || position <= handoverOf(key))) activity.asked = stamp;
   } else if (side === "reply" && !isLate && reaches(message, activity.question)) {
     activity.waiting = undefined;
-    if (authorOf(message) === "agent") activity.agentReply = { ...stamp, conversation: message.conversation };
     if (isByHuman(message, key)) {
       activity.asked = undefined;
       if (key.profile.handling?.askedMs !== undefined) activity.answered = position;
     }
   }
+  if (side === "reply") addAgentReply(activity, message);
   if (!isActive(message)) return;
   // A channel's time in whole seconds can be slightly earlier than the message that the person replied to.
   const slackMs = isInOrder(message) && timeMs % 1000 === 0 ? 999 : 0;
   if (timeMs + slackMs >= (activity.active?.timeMs ?? -Infinity)) activity.active = stamp;
+}
+
+function addAgentReply(activity: Activity, message: Message): void {
+  if (message.position > (activity.agentReply?.position ?? 0) && authorOf(message) === "agent")
+    activity.agentReply = { ...stampOf(message), conversation: message.conversation };
 }
 
 /** Records the person's name and language. It skips messages with another `sender`, whose names are not the group's. */
@@ -175,9 +181,10 @@ function addNames(activity: Activity, message: Message, stamp: Stamp): void {
 
 function removeMessage(activity: Activity, message: Message): void {
   const { position, timeMs } = stampOf(message);
-  const { author, language, active, firstMs, lastMs, isShuffled } = activity;
+  const { author, language, question, agentReply, active, firstMs, lastMs, isShuffled } = activity;
   const isNewest = position === active?.position || timeMs === lastMs;
-  const needsAll = [author?.position, language?.position].includes(position) || timeMs === firstMs;
+  const needsAll =
+    [author, language, question, agentReply].some((each) => each?.position === position) || timeMs === firstMs;
   activity.stale = needsAll || (isNewest && isShuffled === true) ? "all" : "recent";
   activity.messages -= 1;
   if (position === active?.position) activity.active = undefined;

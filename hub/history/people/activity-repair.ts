@@ -33,8 +33,6 @@ export async function repairActivity(person: Person): Promise<void> {
         first === 1
           ? { messages: 0, receivedMs: old.receivedMs }
           : { ...old, stale: undefined, waiting: undefined, asked: undefined, answered: undefined };
-      if ((old.agentReply?.position ?? 0) >= first) activity.agentReply = undefined;
-      if ((old.question?.position ?? 0) >= first) activity.question = undefined;
       for await (const { rows } of blocksIn(person, { first, last: person.tail.changed }, skips))
         for (const message of rows.filter(isLive).map(messageOf))
           if (first === 1) addMessage(activity, message, key);

@@ -1,5 +1,6 @@
-import { caSecretName } from "../../resources/names.ts";
+import { caSecretName, issuedCaName } from "../../resources/names.ts";
 import type { SetVolumeOwnersAction } from "../actions.ts";
+import type { SecretInfo } from "../observed.ts";
 import { act, type Preparation } from "../step.ts";
 import type { View } from "../view.ts";
 import { isOwn } from "./memory.ts";
@@ -7,14 +8,28 @@ import { keepsCredentials } from "./retained.ts";
 
 // The client CA of a cluster that will be adopted is also owned by its PVCs, so it lasts as long as the data (adr/0013).
 
-/** Returns the action that makes the members' PVCs owners of the client CA, or that ends this. */
-export function planCaOwners({ observed: { cluster, secrets }, members }: View): readonly SetVolumeOwnersAction[] {
-  const secret = secrets.find(({ name, deleting }) => name === caSecretName(cluster, "client") && !deleting);
-  if (secret?.controllerUid === undefined) return [];
-  const isKept = keepsCredentials(cluster.spec);
-  const claims = isKept ? members.flatMap(({ claim }) => (claim === undefined || claim.deleting ? [] : claim)) : [];
+/**
+ * Ties CAs to the members' PVCs. That keeps the client CA for an adoption. With `whenDeleted: Delete`, it also removes
+ * the Secrets that cert-manager has issued, which have no owner of their own.
+ */
+export function planCaOwners(view: View): readonly SetVolumeOwnersAction[] {
+  const { cluster, secrets, givenSecrets } = view.observed;
+  const own = secrets.filter(
+    ({ name, controllerUid }) => name === caSecretName(cluster, "client") && controllerUid !== undefined,
+  );
+  const requested = (["client", "peer"] as const).filter((ca) => view.spec.tls[ca].issuerRef !== undefined);
+  const issued = givenSecrets.filter(({ name }) => requested.some((ca) => name === issuedCaName(cluster, ca)));
+  return [
+    ...own.flatMap((secret) => planOwners(view, secret, keepsCredentials(cluster.spec))),
+    ...issued.flatMap((secret) => planOwners(view, secret, view.spec.storage.whenDeleted === "Delete")),
+  ];
+}
+
+function planOwners({ members }: View, secret: SecretInfo, isTied: boolean): readonly SetVolumeOwnersAction[] {
+  if (secret.deleting) return [];
+  const claims = isTied ? members.flatMap(({ claim }) => (claim === undefined || claim.deleting ? [] : claim)) : [];
   const { name, uid, volumeOwnerUids = [] } = secret;
-  const isCurrent = isKept
+  const isCurrent = isTied
     ? claims.every((claim) => volumeOwnerUids.includes(claim.uid))
     : volumeOwnerUids.length === 0;
   const owners = claims.map((claim) => ({ name: claim.name, uid: claim.uid }));

@@ -40,7 +40,7 @@ async function play(checkout: string, bots: readonly Bot[], options: object): Pr
     try {
       await turn.reply(await LIBRARIES[library]!(fetches[Number(turn.text)]!));
     } catch (error) {
-      if (handler !== "careful" && handler !== "apologizing" && turn.attempt >= ATTEMPTS) ended.add(turn.person);
+      if (handler === "plain" && turn.attempt >= ATTEMPTS) ended.add(turn.person);
       if (handler !== "apologizing" || turn.attempt < ATTEMPTS) throw error;
       await turn.reply("Apology");
     }
@@ -80,7 +80,8 @@ async function play(checkout: string, bots: readonly Bot[], options: object): Pr
 }
 
 async function outcomesOf(checkout: string, hasOptions: boolean): Promise<Outcome[]> {
-  const { false: simple = [], true: careful = [] } = Object.groupBy(BOTS, ({ handler }) => `${handler === "careful"}`);
+  const careful = BOTS.filter(({ handler }) => handler === "careful");
+  const simple = BOTS.filter((bot) => !careful.includes(bot));
   return [...(await play(checkout, simple, {})), ...(hasOptions ? await play(checkout, careful, CAREFUL) : [])];
 }
 

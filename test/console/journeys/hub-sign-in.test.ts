@@ -52,3 +52,55 @@ test("hub: an agent signs in, keeps a draft when the session ends, and signs out
   await field(page, "Password or token").waitFor({ timeout: WAIT_MS });
   expect((await hub.call(token, "GET /v1/me")).status).toBe(401);
 });
+
+test("hub: an agent's name and customers follow them, and nothing of theirs passes to the next user of a browser", async () => {
+  await using hub = await startTestHub();
+  const [ann, ben] = [await hub.agent("ann"), await hub.agent("ben")];
+  await hub.call(hub.token, "POST /v1/hooks/sandbox", { messages: [{ from: "bob", text: "Where is my parcel?" }] });
+  await hub.call(hub.token, "POST /v1/people/sandbox:bob/messages", {
+    conversation: "tools",
+    role: "system",
+    text: "x",
+  });
+  const page = await (await openProfile()).tab(hub.url, "#/conversations?person=sandbox:bob");
+  await type(page, ann);
+  await button(page, "Preferences").click();
+  await field(page, "Your name").fill("Ann Early");
+  await button(page, "Done").click();
+  await button(page, "Take over").click();
+  await field(page, "Reply through sandbox").fill("A draft of Ann");
+  await sees(page.getByRole("main"), "Held by you");
+
+  const session = (await page.waitForRequest("**/v1/people?*")).headers()["authorization"]!.slice(7);
+  await hub.call(session, "POST /v1/sign-out");
+  await sees(page.getByRole("dialog"), "Your session has ended");
+  await type(page, ben);
+  await sees(page.getByRole("main"), "Held by ann");
+  await page.getByPlaceholder("Reply through sandbox, as ben").waitFor();
+  expect(await field(page, "Reply through sandbox").inputValue()).toBe("");
+  await page.getByRole("link", { name: /^tools/ }).click();
+  await sees(page.getByRole("main"), "The customer has not written here");
+
+  const other = await (await openProfile()).tab(hub.url, "#/conversations?person=sandbox:bob");
+  await type(other, ann);
+  await other.getByPlaceholder("Reply through sandbox, as Ann Early").waitFor();
+  await sees(other.getByRole("main"), "Held by you");
+});
+
+test("hub: the console says that a reply has silenced the bots, alerts at once, and hands back", async () => {
+  await using hub = await startTestHub();
+  const say = (text: string) => hub.call(hub.token, "POST /v1/hooks/sandbox", { messages: [{ from: "bob", text }] });
+  await hub.call(hub.token, "PUT /v1/endpoints/bot", { pull: true });
+  await hub.call(hub.token, "POST /v1/endpoints/bot/next", { waitMs: 0, silenceMs: 3_600_000 });
+  await say("Hello");
+  const page = await (await openProfile()).tab(hub.url, "#/conversations?person=sandbox:bob");
+  await type(page, await hub.agent("ann"));
+  await sees(page.getByRole("main"), "Bots may answer");
+  await field(page, "Reply through sandbox").fill("Which order?");
+  await page.keyboard.press("Enter");
+  await sees(page.getByRole("main"), "Bots are silent after a colleague's reply");
+  await say("1017");
+  await expect.poll(() => page.title(), { timeout: 20_000 }).toMatch(/^\(1\)/);
+  await button(page, "Hand back").click();
+  await sees(page.getByRole("main"), "Bots may answer");
+});

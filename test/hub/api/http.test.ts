@@ -106,6 +106,8 @@ test("the OpenAPI document is valid, and every route responds as documented", as
   const { lease } = ((await call("next", bot, { json: { quietMs: 0 } })) as unknown as TurnPage).items[0]!;
   for (const id of ["context", "reply"])
     await call(id, bot, { json: { lease, text: id === "reply" ? "a" : undefined } });
+  await call("handOver", bot, { json: { lease } });
+  await call("updateMe", {}, { json: { displayName: "Root" } });
   for (const id of ["extend", "confirm"]) await call(id, bot, { json: { leases: [lease] } });
   await call("fail", bot, { json: { lease } });
   await call("updatePerson", {}, { json: { handledBy: "human" } });

@@ -15,7 +15,7 @@ const REQUIRED: Record<string, string[]> = {
   cancel: ["cancel"],
   seeAccount: ["getCampaign", "listCampaignFailures", "listTemplates"],
   controlCampaign: ["pauseCampaign", "resumeCampaign", "cancelCampaign", "retryCampaign"],
-  usersToken: ["listCampaigns"],
+  usersToken: ["listCampaigns", "updateMe"],
   send: ["send", "checkMessages", "typing", "receiveHook"],
   admin: ["status", "pseudonym", "getAccount", "listAccounts", "listFailedMessages", "getEndpoint"],
   seeBots: ["listEndpoints", "listFailed"],
@@ -30,7 +30,7 @@ const REQUIRED: Record<string, string[]> = {
     "deleteEndpoint",
     "retry",
   ],
-  endpoint: ["next", "extend", "confirm", "fail", "reply", "context"],
+  endpoint: ["next", "extend", "confirm", "fail", "handOver", "reply", "context"],
   anyToken: ["me"],
   nothing: ["livez", "readyz", "health", "writez", "ready", "metrics", "openapi", "signIn", "signOut"],
   verifyToken: ["verifyHook"],
@@ -45,6 +45,7 @@ const MET_BY: Record<string, string[]> = {
   controlCampaign: ["operate", "send"],
 };
 const BODIES: Record<string, object> = {
+  updateMe: { displayName: "Ann" },
   send: { account: "sandbox" },
   checkMessages: { messages: [{ account: "sandbox" }] },
   link: { person: "x" },

@@ -40,7 +40,7 @@ type Case = Plan & { runs: number; attempts: number };
 
 function planOf(random: Prng, kind: string): Case {
   const isPicky = kind === "photo" && random.chance(0.5);
-  const fault = isPicky ? "rejects pictures" : random.pick([...HARMLESS.slice(0, 3), ...PASSING, ...FATAL]);
+  const fault = isPicky ? "rejects pictures" : random.pick([...HARMLESS.slice(0, 2), ...PASSING, ...FATAL]);
   const mayLast = !fault.startsWith("hang") && PASSING.some((each) => each === fault);
   const times = mayLast ? random.pick([1, 2, Infinity]) : 1;
   const usesTool = fault === "no stopWhen" || random.chance(0.3);
@@ -66,6 +66,7 @@ async function startExample(shop: Shop, model: FailingModel, cases: Map<string, 
   await runProgram(textOf("examples/support-bot.ts"), {
     connect: () => ({ receive }),
     createOpenAICompatible: () => () => undefined,
+    ...{ isStepCount, jsonSchema, tool },
     streamText({ messages, abortSignal }: { messages: []; abortSignal: AbortSignal }) {
       const plan = bySignal.get(abortSignal)!;
       // A time limit for all calls would also end healthy ones on a busy machine.
@@ -79,7 +80,6 @@ async function startExample(shop: Shop, model: FailingModel, cases: Map<string, 
         abortSignal: AbortSignal.any([abortSignal, limit.signal]),
         tools: { refund: tool({ inputSchema: jsonSchema({ type: "object" }), execute: () => (plan.runs += 1) }) },
         stopWhen: isStepCount(plan.fault === "no stopWhen" ? 1 : 5),
-        ...(plan.fault === "restart" && { streamRetries: 1 }),
         maxRetries: 0,
         onError: () => undefined,
       });

@@ -7,7 +7,7 @@ export const PASSING = ["error before", "error during", "reset", "closed", "empt
 /** These end a turn for good. */
 export const FATAL = ["length", "filter", "no stopWhen"] as const;
 /** These must not keep a turn from being answered. */
-export const HARMLESS = ["none", "restart", "outage", "rejects pictures"] as const;
+export const HARMLESS = ["none", "outage", "rejects pictures"] as const;
 
 export interface Plan {
   readonly fault: (typeof PASSING | typeof FATAL | typeof HARMLESS)[number];
@@ -53,7 +53,7 @@ export class FailingModel {
     }
     if (plan.usesTool && role !== "tool") return eventsOf([CALL, ends("tool_calls")]);
     const fault = plan.times-- > 0 ? plan.fault : "none";
-    if (!["none", "restart", "rejects pictures"].includes(fault)) plan.failures += 1;
+    if (!["none", "rejects pictures"].includes(fault)) plan.failures += 1;
     if (fault === "outage") this.#downUntilMs = performance.now() + OUTAGE_MS;
     if (fault === "outage" || fault === "error before") return refusal(503, "Overloaded");
     return eventsOf(chunksOf(plan, fault, onHang));
@@ -69,7 +69,7 @@ async function* chunksOf(
   if (isSlow) await delay(150);
   if (fault === "hang" || fault === "hang during") await new Promise(() => void onHang());
   if (fault === "reset") throw new TypeError("terminated");
-  if (fault === "error during" || fault === "restart") yield { error: { message: "Overloaded" } };
+  if (fault === "error during") yield { error: { message: "Overloaded" } };
   else if (fault === "length" || fault === "filter") yield ends(fault === "length" ? "length" : "content_filter");
   else if (fault === "empty") yield ends("stop");
   else if (fault !== "closed") yield* [says(answer.slice(8)), ends("stop")];

@@ -2,7 +2,7 @@ import { createOpenAICompatible } from "@ai-sdk/openai-compatible";
 import { isStepCount, streamText, tool } from "ai";
 import { expect, test, vi } from "vitest";
 import { z } from "zod";
-import type { Turn } from "../../../hub/client/index.ts";
+import { connect, type Turn } from "../../../hub/client/index.ts";
 import { fencedExamples } from "../../repository/documents.ts";
 import { runProgram } from "./program.ts";
 import { gate, Shop, startBot } from "./shop.ts";
@@ -15,15 +15,17 @@ const text = (id: string, words: string) => [
 const TOOL = { type: "tool-call" };
 const failed = async (shop: Shop) => (await shop.hub.listFailed("bot")).items.map(({ problem }) => problem);
 
-test("by default, a cut answer is sent and reported, and a tool call without text is set aside at once", async () => {
+test("by default, a cut answer is sent and reported, and a tool call without text uses all attempts", async () => {
   const shop = await Shop.open();
   const cut = [...text("0", "It is 12"), { type: "finish", finishReason: "length" }];
-  const bot = await shop.bot((turn) => turn.reply(turn.text === "cut" ? cut : [{ type: "start" }, TOOL]));
+  const bot = await shop.bot((turn) => turn.reply(turn.text === "cut" ? cut : [{ type: "start" }, TOOL]), {
+    attempts: 2,
+  });
   await shop.say("ann", "cut");
   await expect.poll(() => bot.errors.map(String)).toEqual([expect.stringContaining("limit of tokens")]);
   await shop.say("ann", "tool");
   await expect.poll(() => failed(shop)).toEqual([expect.stringContaining("stopWhen")]);
-  expect([await shop.answers("ann"), bot.turns.length]).toEqual([["It is 12"], 2]);
+  expect([await shop.answers("ann"), bot.turns.length]).toEqual([["It is 12"], 3]);
 });
 
 test("the stream that the AI SDK lacks before version 7 is named in the error", async () => {
@@ -33,18 +35,60 @@ test("the stream that the AI SDK lacks before version 7 is named in the error", 
   await expect.poll(() => failed(shop)).toEqual([expect.stringContaining("Install ai@7")]);
 });
 
-test("the text of a repeated model call replaces what a group has seen", async () => {
+const SUPPORT = { preset: "support", fallbackText: "Sorry" } as const;
+const PICTURE = Buffer.from("89504e470d0a1a0a", "hex");
+
+test.each([
+  ["a rejected request", { statusCode: 400 }, 1],
+  ["a rejected request of OpenAI's SDK", { status: 413 }, 1],
+  ["an invalid key", { statusCode: 400, message: "API key not valid" }, Infinity],
+  ["status 401", { statusCode: 401 }, Infinity],
+])("with the preset, %s ends the turn only if it concerns no other", async (_, fields, attempts) => {
   const shop = await Shop.open();
-  const telegram = await shop.telegram();
-  const screen = () => telegram.screen("-7").map((message) => message["text"]);
-  async function* restarts() {
-    yield* text("0", "40 EUR was");
-    await expect.poll(screen).toEqual(["40 EUR was …"]);
-    yield* text("aitxt-1", "45 EUR is sent");
-  }
-  await shop.bot((turn) => turn.reply(restarts(), { choices: [{ id: "ok", text: "Thanks" }] }));
-  telegram.say("-7", "Hi");
-  await expect.poll(screen).toEqual(["45 EUR is sent"]);
+  const bot = await shop.bot(() => Promise.reject(Object.assign(new Error("No"), fields)), SUPPORT);
+  await shop.say("ann", "Hi");
+  if (attempts === 1) await expect.poll(() => shop.hub.getPerson("sandbox:ann")).toMatchObject({ handledBy: "human" });
+  else await expect.poll(() => bot.turns.length).toBeGreaterThan(6);
+  expect(await shop.answers("ann")).toEqual(attempts === 1 ? ["Sorry"] : []);
+  expect(bot.turns.length).toBeLessThanOrEqual(attempts);
+});
+
+test.each([
+  ["a rejected picture", { statusCode: 400 }, [true, false]],
+  ["an overloaded model", { statusCode: 503 }, [true, true]],
+])("the attempt after %s has the picture only if it was not the cause", async (_, fields, expected) => {
+  const shop = await Shop.open();
+  const seen: boolean[] = [];
+  await shop.bot(
+    async (turn) => {
+      seen.push(typeof (await turn.modelMessages()).at(-1)?.content !== "string");
+      if (turn.attempt === 1) throw Object.assign(new Error("No"), fields);
+      await turn.reply("Yes");
+    },
+    { ...SUPPORT, attempts: 2 },
+  );
+  const { token } = await shop.hub.createToken("web:ann", { verbs: ["read", "post"] });
+  const file = await shop.hub.upload("web:ann", PICTURE, { name: "a.png", type: "image/png" });
+  await shop.server.call(token, "POST /v1/people/web:ann/messages", { text: "Look", files: [file] });
+  await expect.poll(() => seen).toEqual(expected);
+});
+
+test("a bot that may only write its endpoint hands over the person of its turn, and nobody else", async () => {
+  const shop = await Shop.open();
+  const token = await shop.server.user("bot", "write hub/endpoint/bot");
+  const hub = await connect({ url: shop.server.url, token });
+  const bot = startBot(hub, (turn) => turn.handOver().then(() => turn.reply("One moment")), SUPPORT);
+  await shop.say("ann", "A human, please");
+  await expect.poll(() => shop.answers("ann")).toEqual(["One moment"]);
+  const { handledBy, handoverReason, waitingSince } = await shop.hub.getPerson("sandbox:ann");
+  expect([handledBy, handoverReason, typeof waitingSince]).toEqual(["human", "requested", "string"]);
+  await expect(hub.updatePerson("sandbox:ann", { handledBy: "bot" })).rejects.toThrow(/permission/i);
+  await shop.hub.updatePerson("sandbox:ann", { handledBy: "bot" });
+  await expect.poll(() => shop.hub.getEndpoint("bot")).toMatchObject({ waiting: 0 });
+  await expect(hub.handOver("bot", { lease: bot.turns[0]!.lease })).rejects.toMatchObject({
+    code: "CONCORD_LEASE_NOT_FOUND",
+  });
+  await expect(hub.receive("bot", () => undefined, { preset: "sales" as never })).rejects.toThrow('expected "support"');
 });
 
 test.each([

@@ -100,7 +100,8 @@ test("a context ends with the person, even if their message has no words or is d
 describe("pictures", () => {
   test.each<[string, string, boolean, number[]]>([
     ["are left out after a rejection", "image input is not supported", true, [1, 0, 0]],
-    ["stay during an outage, until the last attempt", "Service Unavailable", true, [1, 1, 0]],
+    ["stay during an outage", "Service Unavailable", true, [1, 1, 1]],
+    ["are left out of the last attempt after an error without a cause", "It has failed", true, [1, 1, 0]],
     ["are left out on request", "", false, [0, 0, 0]],
   ])("%s", async (_, problem, pictures, expected) => {
     const shop = await Shop.open();

@@ -90,6 +90,7 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     const take = async () => (await client.next(name, { quietMs: 0 })).items[0]!.lease;
     await client.fail(name, { lease: await take() });
     const lease = await take();
+    await client.handOver(name, { lease });
     expect(await client.extend(name, { leases: [lease] })).toEqual({ lost: [] });
     expect((await client.context(name, { lease })).items.at(-1)).toEqual({ role: "user", text: "Hi" });
     expect(await client.reply(name, { lease, text: "Hello" })).toMatchObject({ text: "Hello", address: name });
@@ -105,6 +106,7 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     expect(await client.metrics()).toContain("# TYPE");
     expect(await client.openapi()).toMatchObject({ openapi: "3.1.0" });
     expect(await client.me()).toEqual(client.identity);
+    expect(await client.updateMe({ displayName: "" })).toEqual(client.identity);
     expect(await client.signIn(await hub.agent(name))).toHaveProperty("token");
     await client.signOut();
 

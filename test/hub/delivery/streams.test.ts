@@ -56,6 +56,17 @@ describe("a stream on Telegram", () => {
     expect(telegram.seen(ANN)).toHaveLength(1);
   });
 
+  test("is sent without waiting for the rate limit of its drafts", async () => {
+    const { telegram, patch, open, finish } = await setUp();
+    const json = { ok: false, error_code: 429, description: "Too Many Requests", parameters: { retry_after: 3600 } };
+    telegram.fault({ respond: { status: 429, json } }, { when: isCall("sendMessageDraft") });
+    const message = await open(ANN);
+    await patch(message, { delta: "In" });
+    await expect.poll(() => telegram.calls("sendMessageDraft").length).toBe(1);
+    await finish(message, " Norway");
+    expect(telegram.screen(ANN)).toMatchObject([{ text: "In Norway" }]);
+  });
+
   test("repeats a draft before it expires, for as long as a turn's reply is open", async () => {
     const shortened = vi.spyOn(connector, "preview").mockImplementation(function* (...args) {
       const shown = yield* preview(...args);

@@ -210,6 +210,7 @@ describe("a hub", () => {
     expect(json).toEqual({
       name: ANN,
       changed: 1,
+      conversation: "wa",
       historyId: (await shop.hub.engine.keyOf(shop.hub.engine.pseudonymOf(ANN)))!.id,
       displayName: "Ann Example",
       addresses: [ANN, "whatsapp:DE.1000001"],

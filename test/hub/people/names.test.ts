@@ -255,3 +255,21 @@ describe("an erasure", () => {
     expect((await cluster.store.list({ prefix: "hub/data/aliases/" })).length).toBe(0);
   });
 });
+
+test("an upload for a bare number can be sent, hides no chat, and is named by an erasure", async () => {
+  const [number, person] = ["+4915123450000", "whatsapp:4915123450000"];
+  await shop.fromWhatsApp(number.slice(1), "My invoice, please");
+  const { json: file } = await shop.root(`POST ${of(number)}/files?name=a.pdf&type=application/pdf`, "%PDF");
+  expect(await shop.texts(number)).toEqual(["My invoice, please"]);
+  expect((await shop.root(`GET ${of(number)}/files/${String(file["id"])}`)).status).toBe(200);
+  const { json: visitor } = await shop.root(`POST ${of(number)}/tokens`, {});
+  expect(await shop.texts(number, visitor["token"] as string)).toEqual([]);
+
+  const request = { account: "wa", to: number, id: "invoice", files: [file] };
+  const sender = await shop.hub.user("sender", "write hub/account/wa");
+  expect((await shop.hub.call(sender, "POST /v1/messages", request)).status).toBe(404);
+  for (const _ of ["first", "repeated"])
+    expect((await shop.root("POST /v1/messages", request)).json).toMatchObject({ person });
+
+  expect((await shop.command("erase", person)).out).toContain(`were not erased: "${number}"`);
+});
