@@ -9,14 +9,17 @@ const hub = await connect({ url: HUB_URL, token: HUB_TOKEN });
 await hub.receive(
   "support-bot",
   async (turn) => {
+    const handOver = () => turn.handOver().then(() => "A colleague has been told, and will reply here.");
+    // The plainest requests do not depend on the model, because a small one may never call its tool.
+    if (/\b(human|real person)\b/i.test(turn.text)) return turn.reply(await handOver());
     const messages = await turn.modelMessages({ limit: 20 });
     const callHuman = tool({
       description: "Hands the chat to a human. Call it when the customer asks for a human, a person or an agent",
       inputSchema: jsonSchema({ type: "object", properties: {} }),
-      execute: () => turn.handOver().then(() => "A colleague has been told, and will reply here"),
+      execute: handOver,
     });
     const options = { tools: { callHuman }, stopWhen: isStepCount(3), abortSignal: turn.signal };
-    await turn.reply(streamText({ model, messages, ...options }).stream, { format: "markdown" });
+    return turn.reply(streamText({ model, messages, ...options }).stream, { format: "markdown" });
   },
   { preset: "support", fallbackText: "Sorry, I cannot answer that right now. A colleague will reply here." },
 );
