@@ -303,7 +303,7 @@ function withoutData(view: View): BlockedStep | undefined {
       ? `No volume since the last restore or recovery has data. To continue with the data from before it, ${restoreAdvice(view, former)}`
       : members.every(({ claim }) => claim === undefined)
         ? NO_VOLUMES
-        : `Cluster ${clusterId ?? ""} was already bootstrapped, but all members are empty. It will not be bootstrapped again: restore it from a backup`;
+        : `Cluster ${clusterId ?? ""} was already bootstrapped, but all members are empty. It will not be bootstrapped again. Restore a backup with a ConcordOperation that has restore.confirmClusterID: "${clusterId ?? ""}"`;
   return blocked("Founding", "FoundOnce", message, { terminal: true });
 }
 

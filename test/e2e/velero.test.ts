@@ -32,7 +32,7 @@ const patchVolumes = (volumes: readonly string[], persistentVolumeReclaimPolicy:
 
 const RESTORES = [
   { what: "the namespace on the disks that were left", keepsDisks: true, spec: {} },
-  { what: "the namespace without its disks", keepsDisks: false, spec: {} },
+  { what: "the namespace without its disks", keepsDisks: false, isEmpty: true, spec: {} },
   {
     what: "only the custom resources and Secrets",
     keepsDisks: false,
@@ -42,7 +42,7 @@ const RESTORES = [
   },
 ];
 
-for (const { what, keepsDisks, spec } of RESTORES) {
+for (const { what, keepsDisks, isEmpty = false, spec } of RESTORES) {
   scenario(`the example recovers when Velero restores ${what}`, { needs: ["s3", "velero"] }, async () => {
     await deleteNamespaces({ wait: true });
     await using git = await serveGit();
@@ -66,14 +66,18 @@ for (const { what, keepsDisks, spec } of RESTORES) {
       let lost: number[] = [];
       const tookMs = await timed(async () => {
         await runVelero("Restore", backupName, { backupName, ...spec });
+        if (isEmpty) {
+          // Velero provisions new disks for the PVCs, and starts the members on them.
+          const { message } = await cluster.conditionBecomes("Healthy", "False", "FoundOnce");
+          const confirmClusterID = /restore.confirmClusterID: "(\w+)"/.exec(message)?.[1];
+          await cluster.order("restore", { restore: { confirmClusterID } });
+        }
         await awaitHealthy();
         lost = await lostWrites(client, written);
       });
       if (keepsDisks) await patchVolumes(volumes, "Delete");
       expect(lost.filter((beforeMs) => keepsDisks || beforeMs > BACKUP_LAG_MS)).toEqual([]);
-      expect(await cluster.status()).toMatchObject(
-        keepsDisks ? { clusterID } : { recovery: { source: "Backup", clusterID } },
-      );
+      expect((await cluster.status()).clusterID === clusterID).toBe(keepsDisks);
       const operations = await list(NAMESPACE, "concordoperations");
       expect(operations.filter(({ status }) => status?.["leader"] !== undefined)).toEqual([]);
       return { writes: written.size, lostWrites: lost.length, tookMs };

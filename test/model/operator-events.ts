@@ -49,6 +49,11 @@ const EVENTS: Readonly<Record<string, Event>> = {
   restoreNamespace: { run: (user) => user.restoreNamespace("velero"), keepsCluster: () => true },
   restoreObjectsInAnyOrder: { run: (user) => user.restoreNamespace("any") },
   restoreOldBackup: { run: (user) => user.restoreOldBackup(), needsReady: true, keepsCluster: () => true },
+  restoreWithoutDisks: {
+    run: (user) => user.restoreWithoutDisks(),
+    needsReady: true,
+    applies: (world) => world.spec.continuousBackup !== undefined,
+  },
   recoverQuorum: { run: (user) => user.recoverQuorum(), needsReady: true },
   restoreInPlace: { run: (user) => user.restoreInPlace(), needsReady: true },
   restoreVolumes: { run: (user) => user.restoreVolumes() },

@@ -306,6 +306,22 @@ export class User {
     this.#restore([...objects, ...operations, { kind: "ConcordCluster", restore: restoreCluster }], order);
   }
 
+  /** Restores the namespace without snapshots, so that its members start on empty disks, and follows the advice. */
+  restoreWithoutDisks(): void {
+    const world = this.#world;
+    this.saveBackup();
+    world.disks.clear();
+    this.restoreNamespace("velero");
+    for (let passes = 0; !(this.#condition("Stalled")?.message ?? "").includes("ConcordOperation"); passes++) {
+      this.#pass(FAULTY);
+      if (this.#condition("Ready")?.status === "True" && world.status.identity?.objectUID === world.object?.uid)
+        throw new Error("The cluster serves from empty disks");
+      if (passes > PASSES_MAX)
+        throw new Error(`The cluster gives no advice: ${JSON.stringify(this.#condition("Healthy"))}`);
+    }
+    requestOperation(world, { restore: { confirmClusterID: world.status.clusterID ?? "" } });
+  }
+
   /** Loses all voters but one. Their volumes are deleted, or come back after the recovery. */
   recoverQuorum(): void {
     const world = this.#world;
