@@ -5,7 +5,6 @@ import type { ErasureReport } from "../history/model/backend.ts";
 import { checked, checkedName } from "../history/model/input.ts";
 import { LIMITS } from "../history/model/limits.ts";
 import * as schema from "../history/model/schema.ts";
-import { isNotFound } from "../history/storage/attachments.ts";
 import type { Admission } from "./access/access.ts";
 import { reaches, withinOf } from "./access/narrow-tokens.ts";
 import { addMessages, addsMessages, withMembers } from "./messages/batches.ts";
@@ -238,7 +237,9 @@ export const ROUTES: readonly Route[] = [
       // A read by a phone number passes over a history that has only uploads, where this file may be.
       const bare = admission.others?.find((person) => !person.includes(":"));
       const { content, ...file } = await from(names.person).catch((error: unknown) =>
-        bare !== undefined && isNotFound(error) ? from(bare) : Promise.reject(error as Error),
+        bare !== undefined && ConcordError.is(error) && error.code === "CONCORD_NOT_FOUND"
+          ? from(bare)
+          : Promise.reject(error as Error),
       );
       await exchange.download(content, file);
     },

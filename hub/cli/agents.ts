@@ -61,7 +61,10 @@ export function registerAgents(hub: Command, io: CommandIo): void {
           permissions.find(({ keyText }) => keyText?.endsWith(AGENT_KEY) === true)?.keyText ?? `hub/${AGENT_KEY}`;
         // This comes first, so that the command can be repeated if it is interrupted.
         const key = `${signIn.slice(0, -AGENT_KEY.length)}data/${REMOVED_AGENTS}${name}`;
-        await withStore(clientOptionsOf(flags), (store) => store.put(key, ""));
+        await withStore(clientOptionsOf(flags), (store) => store.put(key, "")).catch((error: unknown) => {
+          // A full store must not keep an agent's access alive.
+          io.stderr(`Warning: the agent's customers stay assigned, so take them over. ${(error as Error).message}\n`);
+        });
         const user = await access.deleteUser(name);
         await access.deleteRole(roleOf(name));
         report(flags, user, "Removed");

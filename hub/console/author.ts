@@ -9,7 +9,9 @@ const browserName = signal(stored("localStorage", "author") ?? "");
 effect(() => void store("localStorage", "author", browserName.value || undefined));
 
 const identity = signal<Identity | undefined>(undefined);
-effect(() => void (identity.value && store("sessionStorage", "user", identity.value.user)));
+effect(() => {
+  if (identity.value !== undefined) store("sessionStorage", "user", identity.value.user);
+});
 
 /** Returns the user whose drafts this tab has. It outlasts their session and a reload. */
 export const tabUser = (): string | undefined => stored("sessionStorage", "user");

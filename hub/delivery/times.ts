@@ -1,5 +1,10 @@
 import type { Timing } from "./queue/queue.ts";
 
+/** A response that is faster than this is assumed to come from a machine. */
+export const REFLEX_MS = 2000;
+/** Channels round their times down to seconds. */
+export const ROUNDING_MS = 1000;
+
 /** The timeouts and intervals of delivery. Tests shorten them. */
 export interface Times extends Timing {
   readonly checkpointMs: number;

@@ -298,12 +298,13 @@ function withoutData(view: View): BlockedStep | undefined {
   const former = observed.volumeClaims
     .map(({ name }) => name)
     .filter((name) => (volumeClaimSerial(observed.cluster, name) ?? Infinity) < firstSerial);
+  const restore = `Restore a backup with a ConcordOperation that has restore.confirmClusterID: "${clusterId ?? ""}"`;
   const message =
     former.length > 0
-      ? `No volume since the last restore or recovery has data. To continue with the data from before it, ${restoreAdvice(view, former)}`
+      ? `No volume since the last restore or recovery has data. ${clusterId === undefined ? "" : `${restore}. `}To continue with the data from before it, ${restoreAdvice(view, former)}`
       : members.every(({ claim }) => claim === undefined)
         ? NO_VOLUMES
-        : `Cluster ${clusterId ?? ""} was already bootstrapped, but all members are empty. It will not be bootstrapped again. Restore a backup with a ConcordOperation that has restore.confirmClusterID: "${clusterId ?? ""}"`;
+        : `Cluster ${clusterId ?? ""} was already bootstrapped, but all members are empty. It will not be bootstrapped again. ${restore}`;
   return blocked("Founding", "FoundOnce", message, { terminal: true });
 }
 

@@ -27,7 +27,7 @@ export interface List {
   readonly duplicates: Remark[];
   requestOf(recipient: Recipient): SendRequest;
   /** Names the row that begins on a line, as both a spreadsheet and a text editor count it. */
-  placeOf(line: number): string;
+  readonly placeOf: (line: number) => string;
 }
 
 export interface ListOptions {

@@ -1,9 +1,6 @@
 import { authorOf, messageOf, newestRows, type Person } from "../../history/internal.ts";
+import { REFLEX_MS, ROUNDING_MS } from "../times.ts";
 
-/** A response that is faster than this is assumed to come from a machine. */
-export const REFLEX_MS = 2000;
-/** Channels round their times down to seconds. */
-export const ROUNDING_MS = 1000;
 const SEARCHED_ROWS = 20;
 
 /**

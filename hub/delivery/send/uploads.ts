@@ -18,7 +18,7 @@ export async function copyUploads(
   const { engine, resolver } = context;
   for (const given of requests) {
     const { to, files } = Object(given) as Record<string, unknown>;
-    if (files === undefined || typeof to !== "string") continue;
+    if (!Array.isArray(files) || !files.some((file) => "id" in Object(file)) || typeof to !== "string") continue;
     const digits = digitsOf(toAscii(/^\d+$/.test(to) ? `+${to}` : to));
     for (const source of digits === undefined ? [] : new Set([to, `+${digits}`])) {
       if (!mayUse(source) || (await engine.keyOf(engine.pseudonymOf(source))) === undefined) continue;

@@ -10,7 +10,7 @@ import {
   sideOf,
 } from "../../history/internal.ts";
 import type { Context } from "../context.ts";
-import { REFLEX_MS, ROUNDING_MS } from "../receive/automatic.ts";
+import { REFLEX_MS, ROUNDING_MS } from "../times.ts";
 import type { TurnRules } from "../turn-schema.ts";
 import { type Group, isInGroup, isPrivate } from "./grouping.ts";
 import { spanIn } from "./reply-ids.ts";

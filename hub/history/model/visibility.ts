@@ -1,10 +1,7 @@
 import type { PersonInfo } from "./schema.ts";
 
-const INTERNAL = ["attributes", "heldBy", "handoverReason", "conversation", "lastAgentReply", "silentUntil"] as const;
+const INTERNAL = ["attributes", "heldBy", "handoverReason", "conversation", "lastAgentReply", "silentUntil"];
 
 /** Removes the fields that only staff may see. */
-export function withoutInternals(info: PersonInfo): PersonInfo {
-  const own = { ...info };
-  for (const field of INTERNAL) delete own[field];
-  return own;
-}
+export const withoutInternals = (info: PersonInfo): PersonInfo =>
+  Object.fromEntries(Object.entries(info).filter(([field]) => !INTERNAL.includes(field))) as PersonInfo;

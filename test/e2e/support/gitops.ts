@@ -100,6 +100,7 @@ export async function commitRelease(git: GitServer, { chart }: ChartRelease, ...
 }
 
 /** Waits for an object's status, and names the last one if that takes too long. */
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- Each tool has a status of its own.
 export async function awaitStatus<Status>(
   { apiVersion, kind, metadata: { namespace = "", name } }: KubeObject,
   holds: (status: Status, live: KubeObject) => boolean,
