@@ -113,7 +113,7 @@ test("hub: a colleague takes a customer, keeps a draft, pastes a picture, and ma
   await signInToHub(page, hub.token);
   await title(page).toBe("(2) Conversations · Concord hub");
   await sees(main(page), /cem.*Interrupted: Half an.*ben.*Unassigned.*ann.*Maria/s);
-  const box = field(page, "Reply in the web chat");
+  const box = page.getByLabel(/^(Reply in the web chat|Add to this conversation)$/);
   const open = async (name: string): Promise<void> => {
     await page.getByRole("link", { name: new RegExp(`^${name}`) }).click();
     await page.getByRole("heading", { name }).waitFor();

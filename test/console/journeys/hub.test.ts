@@ -86,7 +86,7 @@ test("hub: needs no sign-in without auth, and updates a conversation on every ki
   await sees(log(page), /^Show older messages\s+Number 10\..*Grüße.*open$/s);
   await button(page, "Show older messages").click();
   await sees(log(page), /^Number 1\..*Corrected.*edited.*Number 4\./s);
-  await field(page, "Reply in the web chat").fill("A note");
+  await field(page, "Add to this conversation").fill("A note");
   await page.keyboard.press("Enter");
   await sees(page.getByRole("article").last(), "A note");
   await hub.call(undefined, "DELETE /v1/people/ann");
@@ -159,7 +159,8 @@ test("hub: handles a lost connection, a lost response, missing permissions and a
   // The hub caches a token for a few seconds, and each change of the customer makes a request.
   for (let at = 0; (await dialog(page).count()) === 0; at++) await goTo(page, `#/sandbox?customer=c${at}`);
   await signInToHub(page, hub.token);
-  expect(await field(page, "Message").inputValue()).toBe("A draft");
+  // Root is another user, so the draft is gone.
+  await expect.poll(() => field(page, "Message").inputValue()).toBe("Where is my parcel?");
 });
 
 test("hub: an account is added, repaired and removed, and an endpoint's failed events are retried", async () => {
