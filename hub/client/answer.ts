@@ -20,8 +20,8 @@ export interface AnswerHooks {
   /** Whether an answer fails if it is known to be incomplete. */
   readonly mustBeWhole: boolean;
   toolCalled(): void;
-  /** Another attempt would fail in the same way. */
-  failedForGood(): void;
+  /** Another attempt would fail in the same way. If `hasRunTool`, it would also repeat the tool. */
+  failedForGood(hasRunTool: boolean): void;
 }
 
 /** Reads a model's stream, and decides from its parts whether it is a whole answer (ADR 56). */
@@ -75,7 +75,7 @@ export class Answer {
   }
 
   #final(message: string): ConcordError {
-    this.#hooks.failedForGood();
+    this.#hooks.failedForGood(message === AFTER_TOOL);
     return invalidArgument(message);
   }
 }

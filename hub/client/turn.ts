@@ -176,7 +176,8 @@ export class Attempt {
     const answer = new Answer({
       mustBeWhole: this.#options.wholeAnswers === true,
       toolCalled: () => this.#toolCalled(),
-      failedForGood: () => (this.isFinal ||= this.#hasFallback || this.#options.wholeAnswers === true),
+      failedForGood: (hasRunTool) =>
+        (this.isFinal ||= hasRunTool || this.#hasFallback || this.#options.wholeAnswers === true),
     });
     let stored: Message | undefined;
     const write = async (delta: string, offset: number, isLast: boolean): Promise<void> => {

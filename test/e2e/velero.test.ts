@@ -30,19 +30,34 @@ async function runVelero(kind: "Backup" | "Restore", name: string, spec: object)
 const patchVolumes = (volumes: readonly string[], persistentVolumeReclaimPolicy: string) =>
   kubectl("patch", "pv", ...volumes, "-p", JSON.stringify({ spec: { persistentVolumeReclaimPolicy } }));
 
+/** Velero provisions new disks for the PVCs, and starts the members on them. */
+async function restoreBackup(): Promise<void> {
+  const { message } = await cluster.conditionBecomes("Healthy", "False", "FoundOnce");
+  const confirmClusterID = /restore.confirmClusterID: "(\w+)"/.exec(message)?.[1];
+  await cluster.order("restore", { restore: { confirmClusterID } });
+}
+
+/** The operator does not take over the certificates of a cluster whose other objects may still be restored. */
+async function deleteLeftovers(): Promise<void> {
+  const { message } = await cluster.conditionBecomes("Healthy", "False", "OwnObjectsOnly");
+  await kubectl(.../kubectl (.*)$/.exec(message)![1]!.split(" "));
+}
+
 const RESTORES = [
   { what: "the namespace on the disks that were left", keepsDisks: true, spec: {} },
-  { what: "the namespace without its disks", keepsDisks: false, isEmpty: true, spec: {} },
+  { what: "the namespace without its disks", keepsDisks: false, followAdvice: restoreBackup, spec: {} },
   {
     what: "only the custom resources and Secrets",
     keepsDisks: false,
+    followAdvice: deleteLeftovers,
+    hasNewCa: true,
     spec: {
       includedResources: ["secrets", "concordclusters", "concordusers", "concordbackupschedules", "concordbackups"],
     },
   },
 ];
 
-for (const { what, keepsDisks, isEmpty = false, spec } of RESTORES) {
+for (const { what, keepsDisks, followAdvice, hasNewCa = false, spec } of RESTORES) {
   scenario(`the example recovers when Velero restores ${what}`, { needs: ["s3", "velero"] }, async () => {
     await deleteNamespaces({ wait: true });
     await using git = await serveGit();
@@ -66,14 +81,10 @@ for (const { what, keepsDisks, isEmpty = false, spec } of RESTORES) {
       let lost: number[] = [];
       const tookMs = await timed(async () => {
         await runVelero("Restore", backupName, { backupName, ...spec });
-        if (isEmpty) {
-          // Velero provisions new disks for the PVCs, and starts the members on them.
-          const { message } = await cluster.conditionBecomes("Healthy", "False", "FoundOnce");
-          const confirmClusterID = /restore.confirmClusterID: "(\w+)"/.exec(message)?.[1];
-          await cluster.order("restore", { restore: { confirmClusterID } });
-        }
+        await followAdvice?.();
         await awaitHealthy();
-        lost = await lostWrites(client, written);
+        const reader = hasNewCa ? await client.stop().then(async () => startClient(await credentials())) : client;
+        lost = await lostWrites(reader, written);
       });
       if (keepsDisks) await patchVolumes(volumes, "Delete");
       expect(lost.filter((beforeMs) => keepsDisks || beforeMs > BACKUP_LAG_MS)).toEqual([]);

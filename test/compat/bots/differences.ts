@@ -32,6 +32,11 @@ export const DIFFERENCES: readonly Difference[] = [
     covers: ({ provider }, _, now) => ["filtered text", "refusal"].includes(provider) && !isAnswer(now),
   },
   {
+    releases: ["0.3.0"],
+    what: "A turn that ends with only a tool call is set aside at once, because its last attempt would repeat the tool",
+    covers: ({ provider }, before, now) => provider === "only tools" && before === "Apology" && now === "",
+  },
+  {
     releases: ["0.3.0", "0.4.0"],
     what: "A call that the AI SDK repeats keeps the text of its first try, as a paragraph",
     covers: ({ library }, _, now) => library.endsWith("streamRetries") && now.startsWith("The total is 12\n\nNo"),

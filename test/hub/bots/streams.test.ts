@@ -15,7 +15,7 @@ const text = (id: string, words: string) => [
 const TOOL = { type: "tool-call" };
 const failed = async (shop: Shop) => (await shop.hub.listFailed("bot")).items.map(({ problem }) => problem);
 
-test("by default, a cut answer is sent and reported, and a tool call without text uses all attempts", async () => {
+test("by default, a cut answer is sent and reported, and a tool call without text is set aside at once", async () => {
   const shop = await Shop.open();
   const cut = [...text("0", "It is 12"), { type: "finish", finishReason: "length" }];
   const bot = await shop.bot((turn) => turn.reply(turn.text === "cut" ? cut : [{ type: "start" }, TOOL]), {
@@ -25,7 +25,7 @@ test("by default, a cut answer is sent and reported, and a tool call without tex
   await expect.poll(() => bot.errors.map(String)).toEqual([expect.stringContaining("limit of tokens")]);
   await shop.say("ann", "tool");
   await expect.poll(() => failed(shop)).toEqual([expect.stringContaining("stopWhen")]);
-  expect([await shop.answers("ann"), bot.turns.length]).toEqual([["It is 12"], 3]);
+  expect([await shop.answers("ann"), bot.turns.length]).toEqual([["It is 12"], 2]);
 });
 
 test("the stream that the AI SDK lacks before version 7 is named in the error", async () => {
