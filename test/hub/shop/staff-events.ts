@@ -6,7 +6,7 @@ import { MockService } from "../channels/webhook-mock.ts";
 import { CUSTOMER_EVENTS } from "./customer-events.ts";
 import type { Shop } from "./shop.ts";
 import { chosen, type Event, type Events } from "./step.ts";
-import { type Hold, pathOf, Violation } from "./world.ts";
+import { channelOf, type Hold, pathOf, Violation } from "./world.ts";
 
 // These events pass customers between the bot and the staff, and `Staff` checks the promises about that.
 
@@ -259,15 +259,20 @@ const echo =
     return isAutomatic ? `${story}, and the shop's app greets them at once` : `the owner answers ${to} from the app`;
   };
 
-const shippingNotice: Event = async (shop, { human, channel }) => {
-  const { world } = shop;
-  const [person] = world.historiesOf(human, channel);
-  if (person === undefined || ["web", "whatsapp"].includes(channel) || world.facts.damaged.has(person))
-    return undefined;
+const shippingNotice: Event = async (shop, step) => {
+  const [{ world }, { human }] = [shop, step];
+  const person = chosen(
+    world.historiesOf(human).filter((each) => channelOf(each) !== "web"),
+    step,
+  );
+  if (person === undefined || world.facts.damaged.has(person)) return undefined;
+  const channel = channelOf(person);
   const note = world.note({ human, channel, outgoing: { dueMs: Date.now(), shown: 0 } });
-  const message = { id: note.mark, text: note.mark, transactional: true };
-  if ((await shop.call("POST /messages", { ...message, account: channel, to: world.addressOf(human, channel) })).ok)
-    note.state = "stored";
+  const address = world.addressOf(human, channel);
+  const to = (channel === "whatsapp" ? "+" : "") + address;
+  shop.inbound.touch(address);
+  const message = { account: channel, to, id: note.mark, text: note.mark, transactional: true };
+  if ((await shop.call("POST /messages", message, { isTroubled: world.isTroubled(note) })).ok) note.state = "stored";
   return `the order system sends the notice ${note.mark} to ${person}`;
 };
 
