@@ -45,8 +45,9 @@ export class Names implements PeopleByName {
       colon < 0 && /[+＋]/.test(given) && /^\(?\+/.test(toAscii(given)) && digitsOf(toAscii(given)) !== undefined;
     if ((named === undefined && !isNumber) || !isName(given)) return NOBODY;
     const own = use === "whole" ? undefined : await this.#historyOf(given);
-    const isHidden = own === "alone" && isNumber && use === "read" && (await this.#hasOnlyUploads(given));
-    if (own === "alone" && !isHidden) return NOBODY;
+    // A history that holds only uploads must not hide the chat that the number has on a channel.
+    const skipsOwn = own === "alone" && isNumber && use === "read" && (await this.#hasOnlyUploads(given));
+    if (own === "alone" && !skipsOwn) return NOBODY;
 
     // An upload prepares a send, which accepts only the attachments of the history that it goes to.
     const isAsSent = use === "upload" && named !== undefined && named.prefix + normalized(named, address) === given;
@@ -59,11 +60,11 @@ export class Names implements PeopleByName {
     });
     const all = [...new Set(found.flatMap((each) => each.all))];
     let fits = [...new Set(found.flatMap((each) => each.fits))];
-    if (isHidden) fits = fits.filter((person) => person !== given);
+    if (skipsOwn) fits = fits.filter((person) => person !== given);
     // An erasure names the history of the bare number, where uploads for this person may be.
-    const number =
-      use === "whole" && named !== undefined && /^\+?\d+$/.test(address) ? `+${address.replace("+", "")}` : "";
-    if (number !== "" && (await this.#hasHistory(number))) all.push(number);
+    const number = `+${address.replace("+", "")}`;
+    const isPhone = named !== undefined && /^\+\d+$/.test(number) && namesFor(named, number).length > 0;
+    if (use === "whole" && isPhone && (await this.#hasHistory(number))) all.push(number);
     if (isAsSent) fits = [...(await this.#lookUp([given], use)).fits];
     if (own === "shared" || (use === "whole" && (await this.#hasHistory(given)))) fits = [given];
     // Someone who has written only in group chats has no history, and is known there by the channel's form.

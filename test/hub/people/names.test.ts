@@ -271,5 +271,6 @@ test("an upload for a bare number can be sent, hides no chat, and is named by an
   for (const _ of ["first", "repeated"])
     expect((await shop.root("POST /v1/messages", request)).json).toMatchObject({ person });
 
+  expect((await shop.command("erase", `telegram:${number.slice(1)}`)).out).not.toContain(number);
   expect((await shop.command("erase", person)).out).toContain(`were not erased: "${number}"`);
 });
