@@ -24,7 +24,7 @@ export {
 } from "./model/input.ts";
 export { LIMITS } from "./model/limits.ts";
 export { deletedMessage, type MessageInput, newMessage, patchedMessage, withoutContent } from "./model/messages.ts";
-export { unknownMessage } from "./model/missing.ts";
+export { unknownMessage } from "./model/visibility.ts";
 export { isUnreadable, leaveOut, missingField, type MissingPerson } from "./model/partial.ts";
 export { attachmentsOf, isLive, isPersonsOwn, messageOf, partsOf, type Row, withRole } from "./model/row.ts";
 export {

@@ -11,7 +11,7 @@ import type { Identity, PersonToken, TokenRequest } from "../../history/model/ac
 import type { Acting, Following } from "../../history/model/backend.ts";
 import { checkedName } from "../../history/model/input.ts";
 import { withoutContent } from "../../history/model/messages.ts";
-import { conversationDenial } from "../../history/model/missing.ts";
+import { conversationDenial } from "../../history/model/visibility.ts";
 import type { Message } from "../../history/model/schema.ts";
 import { type Action, Audit } from "./audit.ts";
 import {

@@ -1,7 +1,7 @@
 import { ConcordError } from "../../../common/errors.ts";
 import { checkedPatch } from "../../history/model/input.ts";
 import { reachesChannel, withoutContent } from "../../history/model/messages.ts";
-import { unknownMessage } from "../../history/model/missing.ts";
+import { unknownMessage } from "../../history/model/visibility.ts";
 import { partsOf, withRole } from "../../history/model/row.ts";
 import type { Message, MessagePatch } from "../../history/model/schema.ts";
 import { accountKey, callerKey } from "../access/caller.ts";

@@ -1,4 +1,4 @@
-import { unknownMessage } from "../../history/model/missing.ts";
+import { unknownMessage } from "../../history/model/visibility.ts";
 import { withRole } from "../../history/model/row.ts";
 import { Message } from "../../history/model/schema.ts";
 import { personKey } from "../access/caller.ts";

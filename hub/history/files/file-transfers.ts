@@ -1,7 +1,7 @@
 import { ConcordError } from "../../../common/errors.ts";
 import { isNotFound, newAttachmentId } from "../storage/attachments.ts";
 import type { Download, UploadOptions } from "../model/backend.ts";
-import { unknownFile } from "../model/missing.ts";
+import { unknownFile } from "../model/visibility.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";

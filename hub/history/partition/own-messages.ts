@@ -2,7 +2,7 @@ import { mapInParallel } from "../../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import type { Acting } from "../model/backend.ts";
 import { DEFAULT_CONVERSATION, type MessageInput } from "../model/messages.ts";
-import { conversationDenial, unknownFile, unknownMessage } from "../model/missing.ts";
+import { conversationDenial, unknownFile, unknownMessage } from "../model/visibility.ts";
 import { attachmentsOf, isPersonsOwn, isWithin, messageOf, OVERFLOW_TYPE, type Row } from "../model/row.ts";
 import type { FileReference, Message, MessagePatch } from "../model/schema.ts";
 import { personSlice } from "../../load/time-slices.ts";

@@ -13,7 +13,7 @@ import {
   rewrites,
   withoutContent,
 } from "../model/messages.ts";
-import { unknownMessage } from "../model/missing.ts";
+import { unknownMessage } from "../model/visibility.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
 import {
   checkChangeable,

@@ -9,7 +9,7 @@ import { decrypt, encrypt } from "../keys/cipher.ts";
 import { tooLarge } from "../model/input.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import { LIMITS } from "../model/limits.ts";
-import { unknownFile } from "../model/missing.ts";
+import { unknownFile } from "../model/visibility.ts";
 import { readBytes, writeBytes } from "../../../common/objects/folder-bytes.ts";
 import { attachmentsFolder } from "../parquet/layout.ts";
 import type { FileInfo } from "../model/schema.ts";

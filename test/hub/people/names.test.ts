@@ -268,8 +268,8 @@ test("an upload for a bare number can be sent, hides no chat, and is named by an
   const request = { account: "wa", to: number, id: "invoice", files: [file] };
   const sender = await shop.hub.user("sender", "write hub/account/wa");
   expect((await shop.hub.call(sender, "POST /v1/messages", request)).status).toBe(404);
-  for (const _ of ["first", "repeated"])
-    expect((await shop.root("POST /v1/messages", request)).json).toMatchObject({ person });
+  for (const attempt of ["first", "repeated"])
+    expect((await shop.root("POST /v1/messages", request)).json, attempt).toMatchObject({ person });
 
   expect((await shop.command("erase", `telegram:${number.slice(1)}`)).out).not.toContain(number);
   expect((await shop.command("erase", person)).out).toContain(`were not erased: "${number}"`);
