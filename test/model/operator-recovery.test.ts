@@ -6,8 +6,8 @@ import { playEvents } from "./operator-events.ts";
 
 /** `CONCORD_TEST_SEEDS` selects one seed, or a range such as `0-1999`. */
 const [first = 0, last = first] = (process.env["CONCORD_TEST_SEEDS"] ?? sized("0-5", "0-199")).split("-").map(Number);
-/** These seeds have found faults: a volume that was still in use, and volumes that were restored too late. */
-const FOUND = [227, 1440];
+/** These seeds have found faults: a volume still in use, an unreported copy, and volumes that were restored too late. */
+const FOUND = [227, 1366, 1440];
 const SEEDS = [...new Set([...Array.from({ length: last - first + 1 }, (_, at) => first + at), ...FOUND])];
 
 test.each(SEEDS)("a cluster keeps the data that the user can have (seed %i)", (seed) => {

@@ -79,11 +79,16 @@ export const restoreAdvice = (view: View, claimNames: readonly string[]): string
 export function retainedDataCondition(view: View): ConditionValue {
   const { observed, record } = view;
   const sources = record.restore?.volumeClaimNames ?? [];
-  const unused = retainedClusters(observed.leftovers).filter(({ claimNames }) =>
-    claimNames.some((name) => !sources.includes(name)),
+  const retained = retainedClusters(observed.leftovers);
+  // An interrupted in-place restore leaves a copy of the backup, which is the only volume if the former ones were lost.
+  const copies = observed.leftovers
+    .filter((claim) => isVolume(claim) && (volumeRecordOf(claim)?.firstSerial ?? 1) > 1)
+    .filter((claim) => retained.every(({ uid }) => uid !== clusterUidOf(claim)));
+  const unused = [...retained.map(({ claimNames }) => claimNames), copies.map(({ name }) => name)].filter((names) =>
+    names.some((name) => !sources.includes(name)),
   );
   if (unused.length === 0) return { status: "False", reason: "NoneRetained", message: "" };
-  const [newest, ...older] = unused.map(({ claimNames }) => claimNames);
+  const [newest, ...older] = unused;
   const others =
     older.length === 0 ? "" : ` Older clusters left ${older.map((names) => `[${names.join(", ")}]`).join(", ")}.`;
   return {
