@@ -11,7 +11,7 @@ async function outcomeOf(stream: AsyncIterable<unknown> | Iterable<unknown>, mus
   const answer = new Answer({ mustBeWhole, toolCalled: () => undefined, failedForGood: () => (failure = "final") });
   try {
     const streamed = (await Array.fromAsync(answer.read(stream))).join("");
-    return `${answer.flaw ? "reported" : "sent"}: ${streamed}`;
+    return `${answer.warning ? "reported" : "sent"}: ${streamed}`;
   } catch (error) {
     return `${failure}: ${(error as Error).message}`;
   }

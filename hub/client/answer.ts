@@ -26,8 +26,8 @@ export interface AnswerHooks {
 
 /** Reads a model's stream, and decides from its parts whether it is a whole answer (ADR 56). */
 export class Answer {
-  /** Says why an answer that may be sent is doubtful. */
-  flaw: ConcordError | undefined;
+  /** Says what may be wrong with an answer that is sent anyway. */
+  warning: ConcordError | undefined;
   readonly #hooks: AnswerHooks;
 
   constructor(hooks: AnswerHooks) {
@@ -37,7 +37,7 @@ export class Answer {
   /** Yields the text from its first word on, and throws if it must not be sent. */
   async *read(stream: AsyncIterable<unknown> | Iterable<unknown>): AsyncGenerator<string> {
     let [pending, hasText, endsInTool] = ["", false, false];
-    let [isKnown, ending, doubt, previous]: [boolean?, string?, string?, string?] = [];
+    let [isKnown, ending, warning, previous]: [boolean?, string?, string?, string?] = [];
     for await (const chunk of stream)
       for (const part of partsOf(chunk)) {
         const { type, id, text, finishReason, rawFinishReason } = part;
@@ -52,7 +52,7 @@ export class Answer {
         if (type === "finish-step" || type === "finish") ending = endingOf(part);
         // No part reports a repeated call. The AI SDK only replaces an id that the provider uses again.
         const mayBeRepeat = type === "text-start" && previous === "text-end" && id?.startsWith("aitxt-") === true;
-        if (mayBeRepeat) doubt = REPEATED;
+        if (mayBeRepeat) warning = REPEATED;
         previous = type;
         // A tool that the provider runs stays within its step.
         if (hasText && (type === "finish-step" || type === "tool-result" || mayBeRepeat)) pending = "\n\n";
@@ -65,13 +65,15 @@ export class Answer {
       }
     if (ending === FAILED) throw new Error(FAILED);
     if (isKnown === false) throw this.#final(UNKNOWN);
-    const flaw = ending === BROKEN_OFF || ending === CUT || !endsInTool ? ending : AFTER_TOOL;
+    const problem = ending === BROKEN_OFF || ending === CUT || !endsInTool ? ending : AFTER_TOOL;
     const isRejected = this.#hooks.mustBeWhole || !hasText;
-    if (isRejected && flaw === BROKEN_OFF) throw new Error(flaw);
-    if (flaw === CUT ? this.#hooks.mustBeWhole : flaw === AFTER_TOOL && isRejected) throw this.#final(flaw ?? "");
-    if (!hasText)
-      throw invalidArgument(flaw === CUT ? CUT : "The model's stream ended without text. Check the model's settings");
-    if ((flaw ?? doubt) !== undefined) this.flaw = invalidArgument(`${flaw ?? doubt}. The text was sent`);
+    if (problem === BROKEN_OFF && isRejected) throw new Error(problem);
+    if (problem === AFTER_TOOL && isRejected) throw this.#final(problem);
+    if (problem === CUT && this.#hooks.mustBeWhole) throw this.#final(problem);
+    if (problem === CUT && !hasText) throw invalidArgument(problem);
+    if (!hasText) throw invalidArgument("The model's stream ended without text. Check the model's settings");
+    if (problem !== undefined) warning = problem;
+    if (warning !== undefined) this.warning = invalidArgument(`${warning}. The text was sent`);
   }
 
   #final(message: string): ConcordError {

@@ -194,7 +194,7 @@ export class Attempt {
       return stored;
     }
     if (stored === undefined || stored.status === "open") stored = await this.#post({ status: "complete" });
-    if (answer.flaw !== undefined) this.#onError(answer.flaw);
+    if (answer.warning !== undefined) this.#onError(answer.warning);
     return stored;
   }
 

@@ -79,7 +79,7 @@ def new_campaign() -> dict[str, str]:
     return {"name": name, "person": message["person"], "id": message["id"]}
 
 
-TURN_OPERATIONS = ("next", "extend", "confirm", "fail", "reply", "context")
+TURN_OPERATIONS = ("next", "extend", "confirm", "fail", "handOver", "reply", "context")
 SEEDS = {
     "/v1/people/": new_person,
     "/v1/campaigns/": new_campaign,

@@ -165,6 +165,7 @@ describe.skipIf(helm === undefined)("the chart", () => {
       expect(metadata.annotations).toEqual({
         "helm.sh/resource-policy": "keep",
         "argocd.argoproj.io/sync-options": "Delete=false,Prune=false",
+        "argocd.argoproj.io/compare-options": "IgnoreExtraneous",
       });
     for (const { metadata } of render("--set=crds.keep=false").filter(isCrd))
       expect(metadata.annotations).toBeUndefined();

@@ -32,9 +32,9 @@ export const IDENTITY_ROUTES: readonly Route[] = [
     response: json(Identity),
     async handle(call) {
       const { user } = call.access.identity(call.admission);
-      const name = checked("body", IdentityPatch, call.body).displayName.trim();
       if (user === undefined)
         throw new ConcordError("CONCORD_PERMISSION_DENIED", "Only a user has a name. Use a user's token");
+      const name = checked("body", IdentityPatch, call.body).displayName.trim();
       await call.access.audited(call.admission, () => call.delivery.agents.rename(user, name));
       return identityOf(call);
     },

@@ -56,7 +56,12 @@ test.each<[Message[], string | undefined, string | undefined, RegExp]>([
   [[], "shop", "-1001", /Everybody in this channel/],
   [[], "shop", "@news", /Everybody in this channel/],
 ])("the reply box tells who sees a reply (%#)", (messages, account, to, text) => {
-  expect(audienceOf(messages, account, to).join()).toMatch(text);
+  expect(audienceOf(messages, true, account, to).join()).toMatch(text);
+});
+
+test("the reply box warns in a conversation in which the customer has never written", () => {
+  expect(audienceOf([], false).join()).toMatch(/has not written here, and gets no message/);
+  expect(audienceOf([message({ role: "user" })], false).join()).toMatch(/web chat/);
 });
 
 test("only a whole answer that has not failed is previewed as ours", () => {
