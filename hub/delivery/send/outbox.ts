@@ -47,7 +47,8 @@ export class Outbox {
    */
   readonly #submitUnlessAlias: ForPerson<Submission, Appended | undefined>;
   readonly #isKnown: ForPerson<Identity, boolean>;
-  readonly #lastReceived: ForPerson<string, Message | undefined>;
+  /** Returns the last message that a person has written in a conversation. */
+  readonly lastReceived: ForPerson<string, Message | undefined>;
 
   constructor(context: Context) {
     const { runner } = context.engine;
@@ -62,7 +63,7 @@ export class Outbox {
       (await context.resolver.aliases.has(pseudonym)) ? undefined : await accept(pseudonym, submission),
     );
     this.#isKnown = runner.defineRead("isKnown", isKnown);
-    this.#lastReceived = runner.defineRead("lastReceived", lastReceived);
+    this.lastReceived = runner.defineRead("lastReceived", lastReceived);
   }
 
   /** Accepts all of the messages, or none if one is rejected. The error lists every invalid entry of a batch. */
@@ -120,7 +121,7 @@ export class Outbox {
     const own = pseudonym ?? engine.pseudonymOf((await resolver.destinationOf(account, address)).person);
     const key = await engine.keyOf(own);
     const present = key === undefined ? address : await resolver.addressOf(account, key, address);
-    if (present !== undefined) await callTyping(context, account, present, await this.#lastReceived(own, account.name));
+    if (present !== undefined) await callTyping(context, account, present, await this.lastReceived(own, account.name));
   }
 
   async #groupByPerson(requests: readonly Checked[], options: SendOptions): Promise<Group[]> {

@@ -281,7 +281,12 @@ export const HUB: readonly Module[] = [
   {
     folder: "hub/console/",
     purpose: "The web console, which runs in browsers and uses only the public API.",
-    imports: ["common/console/", "hub/client/chat-messages.ts", ...history("client/describe.ts", "model/author.ts")],
+    imports: [
+      "common/console/",
+      "hub/client/chat-messages.ts",
+      "hub/connectors/file-rules.ts",
+      ...history("client/describe.ts", "model/author.ts"),
+    ],
     types: [
       "hub/api/about.ts",
       ...history("model/schema.ts", "model/access-schema.ts"),
