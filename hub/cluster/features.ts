@@ -56,6 +56,7 @@ const GATES = {
   handoverEvents: { since: "0.4.0", subject: "An endpoint for handovers" },
   followedTypes: { since: "0.4.0", subject: "Following with types" },
   turnHandovers: { since: "0.5.0", subject: "A handover with only a lease" },
+  notes: { since: "0.5.0", subject: "A note" },
   // The hub works without these during an upgrade.
   parkedMessages: { since: "0.3.0" },
   trackedAttempts: { since: "0.3.0" },

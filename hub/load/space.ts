@@ -16,6 +16,8 @@ const MIB = 1024 * 1024;
 export const DISK = { part: 0.2, keptBytes: 256 * MIB, marginBytes: 1024 * MIB } as const;
 /** The reserve and the margin as fractions of the store's quota. `ofMemory` caps an embedded store's quota. */
 export const QUOTA = { kept: 0.05, margin: 0.1, ofMemory: 0.6 } as const;
+/** Notes stay in the store, so they are rejected above this fraction of its quota. The rest is left for messages. */
+const NOTES_QUOTA = 0.7;
 /**
  * How many times a journal entry counts on disk. Until it is trimmed, it is also in the store's log and in two
  * checkpoints, and needs space in the next checkpoint.
@@ -73,6 +75,7 @@ export class Space {
   #measuring: Promise<void> | undefined;
   #failure: { readonly code: ErrorCode; readonly atMs: number } | undefined;
   #hasAlarm = false;
+  #hasRoomForNotes = true;
   #memoryBytes: number | undefined;
   #probe: { readonly problem: Promise<string | undefined>; readonly atMs: number } | undefined;
 
@@ -112,6 +115,16 @@ export class Space {
   /** Throws `CONCORD_NO_SPACE` unless the caller may store `count` messages with a total size of `bytes`. */
   check(caller: string, bytes = 0, count = 1): void {
     for (const [space, cost] of this.#costsOf(bytes, count)) space.check(caller, cost);
+  }
+
+  /** Like `check` and `charge` together, for a note. */
+  admitNote(caller: string, bytes: number): void {
+    if (!this.#hasRoomForNotes) {
+      const message = `The hub's store is over ${100 * NOTES_QUOTA}% full, and the rest is kept for messages`;
+      throw new ConcordError("CONCORD_NO_SPACE", `${message}. Delete notes, or add space`);
+    }
+    this.check(caller, bytes);
+    this.charge(bytes, caller);
   }
 
   /** Counts a record of the journal or of a queue, also against the share of a caller who has caused it. */
@@ -214,6 +227,7 @@ export class Space {
     this.#memoryBytes ??= memoryForData(usedBytes);
     const bytesMax = Math.min(quotaBytes || Infinity, isEmbedded ? QUOTA.ofMemory * this.#memoryBytes : Infinity);
     if (bytesMax < Infinity) this.#quota.measured(bytesMax - usedBytes, QUOTA.kept * bytesMax, QUOTA.margin * bytesMax);
+    this.#hasRoomForNotes = usedBytes < NOTES_QUOTA * bytesMax;
     // A checkpoint of the store is written before the previous one is removed, and a flush may come on top.
     const onDisk =
       storeDir === undefined ? Infinity : measureDisk(this.#storeDisk, await diskOf(storeDir), 2 * usedBytes);
