@@ -196,6 +196,7 @@ test("every source file is used", () => {
     "operator/main.ts",
     "hub/main.ts",
     "hub/console/main.tsx",
+    "hub/message-text/omitted.ts",
     "hub/widget/main.tsx",
     "hub/widget/omitted.ts",
     "hub/history/index.ts",
