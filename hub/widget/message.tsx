@@ -1,8 +1,8 @@
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { ChatMessage, MessageFile } from "../client/browser.ts";
+import { Link, MessageText } from "../message-text/message-text.tsx";
 import { Icon } from "./icon.tsx";
-import { Link, Text } from "./markdown.tsx";
 import { chat, isOffline, isRejected, loadedAt, messages, notice, send, takeBack } from "./session.ts";
 import { say } from "./settings.ts";
 
@@ -21,7 +21,7 @@ function Attachment({ file }: { file: MessageFile }): VNode {
   }, [file.id, chat.value, isOffline.value]);
   const save = (href: string): void => Object.assign(document.createElement("a"), { href, download: name }).click();
   const picture = src !== "" && <img src={src} alt={name} referrerpolicy="no-referrer" onError={() => setSrc("")} />;
-  if (file.url !== undefined) return <Link url={file.url}>{picture || name}</Link>;
+  if (file.url !== undefined) return <Link url={file.url} hasRelativeLinks children={picture || name} />;
   return (
     <button class={picture ? "" : "chip"} onClick={() => void chat.value?.fileUrl(file).then(save, reportFailure)}>
       {picture || [<Icon name="file" />, <bdi>{name}</bdi>]}
@@ -33,7 +33,7 @@ function Choices({ message: { id: replyTo, choices = [] } }: { message: ChatMess
   const isAnswered = messages.value.some((each) => each.replyTo === replyTo && each.choice !== undefined);
   const buttons = choices.map(({ id, text, url }) => {
     const pick = isAnswered ? undefined : (): void => send(text, [], { choice: id, replyTo });
-    if (url !== undefined) return <Link url={url}>{text}</Link>;
+    if (url !== undefined) return <Link url={url} hasRelativeLinks children={text} />;
     return <button dir="auto" aria-disabled={isAnswered} onClick={pick} children={text} />;
   });
   return <div class="choices">{buttons}</div>;
@@ -53,7 +53,7 @@ export function Message({ message, before }: { message: ChatMessage; before: Cha
       <bdi class={isNamed ? "note" : "unseen"}>{isOwn ? say("you") : (sender ?? say("title"))}</bdi>
       {(Boolean(text) || status === "open" || map) && (
         <div class="bubble">
-          {text && <Text text={text} isMarkdown={format === "markdown"} />}
+          {text && <MessageText text={text} format={format} hasRelativeLinks />}
           {map && <p dir="auto" children={<Link url={map}>{place.name ?? place.address ?? say("location")}</Link>} />}
           {status === "open" && <div class="dots" role="img" aria-label={say("writing")} children="•••" />}
         </div>

@@ -10,7 +10,12 @@ const SOURCE = fileURLToPath(new URL("../../hub/widget", import.meta.url));
 
 /** A shop does not choose its visitors' browsers, so these are older than those of the consoles. */
 const BROWSERS = ["chrome111", "edge111", "firefox119", "safari16.4"];
-const OMITTED = ["entities", "linkify-it", "./receive.ts"];
+
+/** Replaces the parts of markdown-it that `hub/message-text` does not need. The hub's console uses this too. */
+export const MARKDOWN_ALIASES = ["entities", "mdurl", "punycode.js"].map((find) => ({
+  find,
+  replacement: join(SOURCE, "../message-text/omitted.ts"),
+}));
 
 /** Adds `widget.js` and its compressed copy to a folder, and returns the modules in it. */
 export async function buildWidget(folder: string): Promise<string[]> {
@@ -20,7 +25,7 @@ export async function buildWidget(folder: string): Promise<string[]> {
     mode: "production",
     logLevel: "warn",
     oxc: { jsx: { development: false } },
-    resolve: { alias: OMITTED.map((find) => ({ find, replacement: join(SOURCE, "omitted.ts") })) },
+    resolve: { alias: [...MARKDOWN_ALIASES, { find: "./receive.ts", replacement: join(SOURCE, "omitted.ts") }] },
     build: {
       write: false,
       target: BROWSERS,

@@ -1,15 +1,28 @@
 import type { MarkdownIt } from "markdown-it";
+import { bareLinksIn } from "./bare-links.ts";
 
-/** Adjusts emphasis rules that misparse typical language model output. The channels and the chat widget share them. */
+/** Markup that ends a bare URL even without a space: bold, an escape, code, a link, and the end of any emphasis. */
+const MARKUP = /\*\*|[\\`]|\[(?=[^[\]]*\]\()|(?<![*_~])[*_~]+(?=[.,:;!?)\]"']*(?:[\s\u3001\u3002\uff0c]|$))/g;
+
+/** Returns the end of the bare URL at each position of a Markdown source, or 0 where there is none. */
+function linkEndsIn(source: string): Uint32Array {
+  const ends = new Uint32Array(source.length);
+  for (const { start, end } of bareLinksIn(source.replace(MARKUP, ({ length }) => " ".repeat(length))))
+    ends.fill(end, start, end);
+  return ends;
+}
+
+/** Adjusts emphasis rules that misparse typical language model output. Channels, widget and console share them. */
 export function addInlineRules(parser: MarkdownIt): void {
   // A bare URL stays as it is, although a path such as `/__init__.py` looks like emphasis.
-  const AFTER_SCHEME = /(?<=https?):\/\/[\w.~:/?#@!$&'()+,;=%-]*[a-z\d/=#%-]/iy;
+  const linkEnds = new WeakMap<object, Uint32Array>();
   parser.inline.ruler.after("text", "bare_url", (state, isSilent) => {
-    AFTER_SCHEME.lastIndex = state.pos;
-    const rest = AFTER_SCHEME.exec(state.src)?.[0].slice(0, state.posMax - state.pos);
-    if (rest === undefined) return false;
-    if (!isSilent) state.pending += rest;
-    state.pos += rest.length;
+    const ends = linkEnds.get(state) ?? linkEndsIn(state.src);
+    linkEnds.set(state, ends);
+    const end = Math.min(ends[state.pos] ?? 0, state.posMax);
+    if (end === 0) return false;
+    if (!isSilent) state.pending += state.src.slice(state.pos, end);
+    state.pos = end;
     return true;
   });
 

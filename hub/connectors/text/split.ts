@@ -1,4 +1,5 @@
 import { invalidArgument } from "../../../common/errors.ts";
+import { bareLinksIn } from "./bare-links.ts";
 import { isBlank, type Range, slice, type Span, type Styled } from "./styled.ts";
 
 /** The limits of one message on a channel. */
@@ -14,13 +15,10 @@ const MOST_PIECES = 400;
 const PARAGRAPH = /\n[ \t\r]*\n/g;
 /** The other places at which a piece may end, best first: lines, sentences and words. */
 const SMALLER_BREAKS = [/\n/g, /(?<=[.!?…؟।]["')”’]?)[ \t]|(?<=[。！？])(?![」』）”])/g, /[ \t]/g];
-const BARE_URL = /(?:https?:\/\/|www\.)[^\s。！？，、]+/gi;
 const DEEPEST_INDENT = 200;
 const GRAPHEMES = new Intl.Segmenter("en");
 
 const withStyle = ({ spans }: Styled, wanted: Span["style"]): Span[] => spans.filter(({ style }) => style === wanted);
-const urlsIn = (text: string): Range[] =>
-  Array.from(text.matchAll(BARE_URL), ({ index, 0: url }) => ({ start: index, end: index + url.length }));
 
 /** Returns a test for whether a place in a text would divide one of the ranges. */
 function dividing(text: string, ranges: readonly Range[]): (at: number) => boolean {
@@ -63,7 +61,7 @@ function firstCut(window: Styled, most: number, room: Room): number {
   const fits = (end: number, start = 0): boolean => room.size(slice(window, { start, end })) <= room.limit;
   const graphemes = GRAPHEMES.segment(text);
   const characterAt = (at: number): number => graphemes.containing(at)?.index ?? at;
-  const urls = urlsIn(text);
+  const urls = bareLinksIn(text);
   // A link that is longer than a whole piece must be cut: in its label if possible, and otherwise in its URL.
   for (const whole of [[...withStyle(window, "link"), ...urls], urls, []]) {
     const divides = dividing(text, whole);
@@ -132,7 +130,7 @@ export function split(whole: Styled, room: Room, lastLimit = room.limit): Styled
   const last = pieces.at(-1);
   if (last === undefined || room.size(last) <= lastLimit) return pieces;
   const tail = [...piecesOf(last, { ...room, limit: lastLimit })].at(-1);
-  if (tail === undefined || dividing(last.text, [...withStyle(last, "link"), ...urlsIn(last.text)])(tail.start))
+  if (tail === undefined || dividing(last.text, [...withStyle(last, "link"), ...bareLinksIn(last.text)])(tail.start))
     return [...pieces, { text: "…", spans: [] }];
   return [...pieces.slice(0, -1), ...piecesOf(slice(last, { start: 0, end: tail.start }), room), tail];
 }

@@ -65,6 +65,11 @@ describe("Markdown", () => {
     ["[Note]\n\n[Note]: important", "[Note]\n\n[Note]: important"],
     ["`[a]`\n\n[a]: https://a.example", "[a]\n\n[a]: https://a.example"],
     ["https://a.example/__init__.py", "https://a.example/__init__.py"],
+    ["www.a.example/__init__.py", "www.a.example/__init__.py"],
+    ["https://a.example/文档/__a__/b", "https://a.example/文档/__a__/b"],
+    ["https://a.example/?q=a*b*c", "https://a.example/?q=a*b*c"],
+    ["**https://a.example/x**请 (*www.a.example/y*)", "https://a.example/x请 (www.a.example/y)"],
+    ["https://a.example/a\\_b `www.a.example/c`", "https://a.example/a_b www.a.example/c"],
     ["```Careful\nx\n```", "Careful\nx"],
     ["---", "———"],
     ["**重要：**请注意", "重要：请注意"],
@@ -186,10 +191,13 @@ describe("split", () => {
   });
 
   // Parsing again for each part, or any quadratic step, would take minutes.
-  test.each(["word ", "[a](", "> ", "|a|b|\n|-|\n", "http://"])("divides a huge message of %j", (unit) => {
-    const text = `${unit.repeat(199_000 / unit.length)} end`;
-    expect(texts(INSTAGRAM, { ...markdown(text), split: true }).at(-1)).toMatch(/end$/);
-  });
+  test.each(["word ", "[a](", "> ", "|a|b|\n|-|\n", "http://", "www.", "www.a/(", "http://a/:"])(
+    "divides a huge message of %j",
+    (unit) => {
+      const text = `${unit.repeat(199_000 / unit.length)} end`;
+      expect(texts(INSTAGRAM, { ...markdown(text), split: true }).at(-1)).toMatch(/end$/);
+    },
+  );
 });
 
 describe("links as choices", () => {

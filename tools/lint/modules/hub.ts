@@ -279,12 +279,19 @@ export const HUB: readonly Module[] = [
     packages: [ANY],
   },
   {
+    folder: "hub/message-text/",
+    purpose: "Renders a message's text, plain or Markdown, for the console and the widget.",
+    imports: ["hub/connectors/text/bare-links.ts", "hub/connectors/text/inline-rules.ts"],
+    packages: ["preact", "markdown-it"],
+  },
+  {
     folder: "hub/console/",
     purpose: "The web console, which runs in browsers and uses only the public API.",
     imports: [
       "common/console/",
       "hub/client/chat-messages.ts",
       "hub/connectors/file-rules.ts",
+      "hub/message-text/",
       ...history("client/describe.ts", "model/author.ts"),
     ],
     types: [
@@ -297,8 +304,8 @@ export const HUB: readonly Module[] = [
   {
     folder: "hub/widget/",
     purpose: "The chat widget, which a shop's page loads with one script tag. It is built on `chat`.",
-    imports: ["hub/client/browser.ts", "hub/connectors/text/inline-rules.ts", ...history("client/remote.ts")],
-    packages: ["preact", "@preact/signals", "markdown-it"],
+    imports: ["hub/client/browser.ts", "hub/message-text/", ...history("client/remote.ts")],
+    packages: ["preact", "@preact/signals"],
   },
   {
     folder: "hub/store.ts",
