@@ -2,6 +2,9 @@ import { rmSync } from "node:fs";
 import { availableParallelism, loadavg, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { checkOut } from "../../compat/released/checkout.ts";
+import { Release } from "../../compat/released/release.ts";
+import type { ProcessOptions } from "../../hub/chaos/deployment/hub-process.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { hasKafka } from "../../support/kafka.ts";
 import { resultOf } from "../child.ts";
@@ -9,7 +12,7 @@ import { positiveInteger } from "../command-line.ts";
 import { medianOf, oneAtATime } from "../isolation.ts";
 import { sqlOverAll } from "./all-people.ts";
 import { BYTES_RATIO, bytesAtRest } from "./bytes.ts";
-import { campaigns } from "./campaign.ts";
+import { campaigns, killedCampaign } from "./campaign.ts";
 import { type Direction, PROCESSOR_TIME, QUEUE, RATE, SETUPS, traffic } from "./channels.ts";
 import { clusterFollowers, growth, HUB_TIME, hubs, inactive } from "./cluster.ts";
 import type { Job } from "./library.ts";
@@ -19,7 +22,7 @@ import { followers, post } from "./server.ts";
 import { type Figures, SUBJECTS, type SubjectName, type Table } from "./subjects.ts";
 
 // npm run bench -- hub [--quick] [--dir=DIRECTORY] [--corpus=FILE] [--steady-seconds=SECONDS] [--people=N]
-//   [--rounds=N] [--systems=REGEXP] [SECTION...]
+//   [--rounds=N] [--systems=REGEXP] [--release=VERSION] [SECTION...]
 // ../README.md describes the method. This runs on Linux only, because it reads /proc.
 
 const { values: options, positionals } = parseArgs({
@@ -29,8 +32,10 @@ const { values: options, positionals } = parseArgs({
     corpus: { type: "string" },
     dir: { type: "string", default: tmpdir() },
     "steady-seconds": { type: "string" },
-    /** The number of people in the sections `campaign` and `sql-all`. */
+    /** The number of people in the sections `campaign`, `campaign-kill` and `sql-all`. */
     people: { type: "string" },
+    /** Runs the campaigns against a release, such as 0.4.0, instead of this checkout. */
+    release: { type: "string" },
     /** How often each column of a comparison is measured. The table has the medians, and the range of each rate. */
     rounds: { type: "string", default: "1" },
     /** Measures only the columns of a comparison whose title matches this regular expression, such as BullMQ. */
@@ -171,9 +176,13 @@ const SECTIONS: Record<string, Section> = {
     ],
   },
   campaign: {
-    measure: () => inDirectory((directory) => campaigns(directory, PEOPLE, DURATIONS.seconds)),
+    measure: () => withCampaignHub((directory, hub) => campaigns(directory, hub, PEOPLE, DURATIONS.seconds)),
     checks: (active, ...others) =>
       others.map((other) => ["CPU time vs. active people", other[PROCESSOR_TIME], 10, active[PROCESSOR_TIME]]),
+  },
+  "campaign-kill": {
+    measure: async () => ({ hub: await withCampaignHub((directory, hub) => killedCampaign(directory, hub, PEOPLE)) }),
+    checks: () => [],
   },
   "sql-all": {
     measure: () => columns([PEOPLE / 10, PEOPLE], format, (people) => inDirectory((path) => sqlOverAll(path, people))),
@@ -212,6 +221,15 @@ async function inDirectory<Result>(measure: (directory: string) => Promise<Resul
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
+}
+
+function withCampaignHub<Result>(
+  measure: (directory: string, hub: ProcessOptions) => Promise<Result>,
+): Promise<Result> {
+  const command = options.release && join(checkOut(new Release(options.release)), "node/cli/concord.js");
+  // The image and the archive set this variable too.
+  const env = { MALLOC_ARENA_MAX: process.env["MALLOC_ARENA_MAX"] ?? "2" };
+  return inDirectory((directory) => measure(directory, { command, env }));
 }
 
 /** Runs jobs sequentially on the same data. */

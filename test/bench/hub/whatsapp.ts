@@ -56,11 +56,13 @@ export function incoming(account: number, from: string, message: number): Post {
   });
 }
 
+export type Status = "sent" | "delivered" | "read";
+
 /** @param request - the body with which the hub sent the message */
-export function receipt(account: number, message: number, request: string): Post {
+export function receipt(account: number, message: number, request: string, status: Status = "delivered"): Post {
   const { to, biz_opaque_callback_data } = JSON.parse(request) as Record<string, string>;
-  const status = { id: `wamid.out${message}`, status: "delivered", timestamp: now() };
-  return hook(account, { statuses: [{ ...status, recipient_id: to, biz_opaque_callback_data }] });
+  const report = { id: `wamid.out${message}`, status, timestamp: now(), recipient_id: to, biz_opaque_callback_data };
+  return hook(account, { statuses: [report] });
 }
 
 function hook(account: number, content: object): Post {
