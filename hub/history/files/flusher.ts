@@ -12,6 +12,8 @@ import { rowAt } from "../partition/reads.ts";
 import { commitPatch } from "../partition/writes.ts";
 
 const WAITING_CHANGES = 1000;
+/** A flush would delay the next writes of a lone writer, so it waits for a pause, or for this many changes. */
+const LONE_WRITER = { pauseMs: 100, changes: 10_000 } as const;
 const OLDEST_CHANGE_MS = 15 * 60_000;
 const PARALLEL_FLUSHES = 8;
 /** After a failure, a flush keeps its slot this long, which bounds the attempts while the storage is down. */
@@ -91,8 +93,8 @@ export class Flusher implements FlushControl {
     }
   }
 
-  afterWrite(person: Person): void {
-    if (person.waiting >= WAITING_CHANGES) this.#schedule(person);
+  afterWrite(person: Person, isAlone = false): void {
+    if (person.waiting >= (isAlone ? LONE_WRITER.changes : WAITING_CHANGES)) this.#schedule(person);
     this.#relieve(person.partition);
   }
 
@@ -129,7 +131,7 @@ export class Flusher implements FlushControl {
     const since = (timeMs: number): number => Math.abs(nowMs - timeMs);
     return (
       this.#failures.has(person) ||
-      person.waiting >= WAITING_CHANGES ||
+      (person.waiting >= WAITING_CHANGES && since(lastChangeMs) >= LONE_WRITER.pauseMs) ||
       (tail.copies.length > 0 && since(lastChangeMs) >= RETRY_MS) ||
       (tail.rows.size > 0 && since(lastChangeMs) >= flushAfterMs) ||
       since(needs?.timeMs ?? nowMs) >= Math.max(OLDEST_CHANGE_MS, flushAfterMs) ||

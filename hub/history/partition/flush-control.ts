@@ -7,7 +7,11 @@ export interface FlushControl {
   isBehind(partition: Partition, person?: Person): boolean;
   /** Resolves when a write may go ahead. */
   admit(partition: Partition, person?: Person, isBulk?: boolean): Promise<void>;
-  /** Starts a flush if the write has made one due. */
-  afterWrite(person: Person): void;
+  /**
+   * Starts a flush if the write has made one due.
+   *
+   * @param isAlone - the write is small, its caller waits for the sync, and no other work is running
+   */
+  afterWrite(person: Person, isAlone?: boolean): void;
   flush(person: Person): Promise<void>;
 }

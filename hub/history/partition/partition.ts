@@ -196,6 +196,11 @@ export class Partition {
     return person;
   }
 
+  /** Returns false if the person's key entry and files have all of their changes, and nothing is about to change them. */
+  has(pseudonym: string): boolean {
+    return this.peek(pseudonym) !== undefined;
+  }
+
   /** Returns the person if they are in memory. */
   peek(pseudonym: string): Person | undefined {
     return this.isRunning ? (this.#active.get(pseudonym) ?? this.#idle.peek(pseudonym)) : undefined;

@@ -84,6 +84,11 @@ export class Person {
     return this.#waiting;
   }
 
+  /** The number of messages with changes that are only in the journal. Before a replay, each record counts. */
+  get waitingMessages(): number {
+    return this.recovered?.length ?? this.tail.rows.size;
+  }
+
   /** The number of the next change. It skips the numbers that may have been used before an erasure or a restore. */
   get nextChange(): number {
     return Math.max(this.tail.changed, this.#floor, this.partition.services.restores.floor) + 1;

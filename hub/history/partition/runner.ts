@@ -20,6 +20,7 @@ export interface Job<Args> {
 
 /** Up to this many requests for one person run without waiting for a time slice. */
 const BURST_WRITES = 4;
+const SMALL_WRITE_BYTES = 4096;
 
 /** Runs work on people's histories, and responds only with what is durable. */
 export class Runner {
@@ -91,7 +92,8 @@ export class Runner {
    * @param startOffset - the offset of the partition's writer before the write added its first record
    */
   async finishWrite(person: Person, startOffset: number, mayReturnEarly: boolean): Promise<void> {
-    this.#flusher.afterWrite(person);
+    const isSmall = person.partition.writer.offset - startOffset <= SMALL_WRITE_BYTES;
+    this.#flusher.afterWrite(person, isSmall && !mayReturnEarly && this.#running === 1);
     const hasEffects = person.tail.copies.length > 0 || person.tail.released.size > 0;
     if (mayReturnEarly && !hasEffects) {
       person.durable.catch((error: unknown) => (this.#lostWrite ??= error as Error));

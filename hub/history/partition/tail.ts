@@ -79,8 +79,6 @@ export interface PendingCopy {
 export class Tail {
   /** The number of the person's last change. */
   changed: number;
-  /** The highest position that this tail has held, even if a file has it now. */
-  lastPosition = 0;
   /** The messages that are newer than their files, by position. */
   readonly rows = new Map<number, Row>();
   readonly #positions = new Map<string, number>();
@@ -161,7 +159,6 @@ export class Tail {
   #put(row: Row): void {
     const old = this.rows.get(row.position);
     this.rows.set(row.position, row);
-    this.lastPosition = Math.max(this.lastPosition, row.position);
     if (old?.id === row.id && old.mark === row.mark) return;
     for (const id of idsOf(row)) this.#positions.set(id, row.position);
   }

@@ -29,7 +29,7 @@ async function using(job: Job, sync: boolean, measure: (subject: Subject) => Pro
   return figures;
 }
 
-/** Appends and bare syncs alternate, so that both see the same disk conditions. */
+/** Appends and bare syncs alternate, so that both see the same disk conditions. The run is long enough for flushes. */
 function durable(job: Job): Promise<Figures> {
   return using(job, true, async (subject) => {
     const file = openSync(join(job.directory, "bare"), "w");
@@ -38,10 +38,10 @@ function durable(job: Job): Promise<Figures> {
       fdatasyncSync(file);
     };
     const append = (index: number): Promise<unknown> => subject.append("ann", [sample(index)]);
-    await latencies(job.calls / 4, append);
+    await latencies(5 * job.calls, append);
     const [appends, syncs]: [number[], number[]] = [[], []];
     for (let round = 0; round < 10; round++) {
-      appends.push(...(await latencies(job.calls / 10, append)));
+      appends.push(...(await latencies(job.calls, append)));
       syncs.push(...(await latencies(job.calls / 10, sync)));
     }
     closeSync(file);
