@@ -5,7 +5,16 @@ import * as campaigns from "../delivery/campaign-schema.ts";
 import * as delivery from "../delivery/schema.ts";
 import * as turns from "../delivery/turn-schema.ts";
 import * as history from "../history/model/schema.ts";
-import { Identity, PersonToken, Session, SignInRequest, TokenRequest } from "../history/model/access-schema.ts";
+import {
+  Identity,
+  NewNote,
+  Note,
+  NoteList,
+  PersonToken,
+  Session,
+  SignInRequest,
+  TokenRequest,
+} from "../history/model/access-schema.ts";
 import { batchSchemaOf } from "./messages/batches.ts";
 import { Status } from "./observability/status.ts";
 import { Problem } from "./problem.ts";
@@ -18,6 +27,7 @@ const STRING = { type: "string" };
 const TAGS: Readonly<Record<string, string>> = {
   people: "history",
   events: "history",
+  notes: "history",
   messages: "sending",
   typing: "sending",
   accounts: "accounts",
@@ -71,6 +81,9 @@ const NAMED_SCHEMAS = Object.entries({
   ...turns,
   ...campaigns,
   Identity,
+  NewNote,
+  Note,
+  NoteList,
   PersonToken,
   Session,
   SignInRequest,
@@ -84,6 +97,7 @@ const NAMED_SCHEMAS = Object.entries({
   SendBatch: batchSchemaOf(delivery.SendRequest),
   ConversationPage: history.partialPageOf(history.Conversation),
   PersonPage: history.partialPageOf(history.PersonInfo),
+  NotePage: history.partialPageOf(Note),
   CampaignPage: pageOf(campaigns.CampaignInfo),
   TemplatePage: pageOf(history.TemplateInfo),
   AccountPage: pageOf(delivery.AccountInfo),

@@ -6,6 +6,7 @@ import { checked, checkedName } from "../history/model/input.ts";
 import { LIMITS } from "../history/model/limits.ts";
 import * as schema from "../history/model/schema.ts";
 import type { Admission } from "./access/access.ts";
+import { isStaff } from "./access/caller.ts";
 import { reaches, withinOf } from "./access/narrow-tokens.ts";
 import { addMessages, addsMessages, withMembers } from "./messages/batches.ts";
 import { DELIVERY_ROUTES } from "./delivery-routes.ts";
@@ -21,6 +22,7 @@ import { TEMPLATE_ROUTES } from "./outgoing/template-routes.ts";
 import { IDENTITY_ROUTES } from "./people/identity-routes.ts";
 import { DIRECTORY_ROUTES } from "./people/directory-routes.ts";
 import { coveringOf, LINK_ROUTES } from "./people/link-routes.ts";
+import { NOTE_ROUTES } from "./people/note-routes.ts";
 import { SIGN_IN_ROUTES } from "./people/sign-in-routes.ts";
 import { SQL_ROUTES } from "./people/sql-routes.ts";
 import { PROBE_ROUTES, publicRoute } from "./probe-routes.ts";
@@ -58,6 +60,7 @@ export const ROUTES: readonly Route[] = [
   ...HOOK_ROUTES,
   ...DIRECTORY_ROUTES,
   ...LINK_ROUTES,
+  ...NOTE_ROUTES,
   ...SQL_ROUTES,
   ...SIGN_IN_ROUTES,
   route({
@@ -273,7 +276,8 @@ export const ROUTES: readonly Route[] = [
         // Audit the linked histories first, because even an interrupted download may reveal any of them.
         const target = { linkedTo: access.audit.pseudonym(names.person) };
         for (const person of linked) access.audit.record({ ...admission, person }, { target });
-        await exchange.download(engine.exportWith(names.person, scope, query), {
+        const hasNotes = isStaff(admission.caller);
+        await exchange.download(engine.exportWith(names.person, { ...scope, hasNotes }, query), {
           name: "history.zip",
           type: "application/zip",
         });

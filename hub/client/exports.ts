@@ -32,7 +32,15 @@ export type { RemoteFollowOptions as FollowOptions } from "../history/client/rem
 export type { IssuedToken, TokenFunction } from "../history/client/remote-tokens.ts";
 export type { HistorySession, SessionOptions } from "../history/client/session.ts";
 export type { TranscriptEntry, TranscriptOptions } from "../history/client/transcript.ts";
-export type { Identity, PersonToken, Session, SignInRequest, TokenRequest } from "../history/model/access-schema.ts";
+export type {
+  Identity,
+  NewNote,
+  Note,
+  PersonToken,
+  Session,
+  SignInRequest,
+  TokenRequest,
+} from "../history/model/access-schema.ts";
 export type {
   AppendOptions,
   Download,

@@ -13,7 +13,15 @@ import {
   type RemoteExportOptions,
 } from "../history/client/remote.ts";
 import type { Transcripts } from "../history/client/session.ts";
-import type { Identity, PersonToken, Session, SignInRequest, TokenRequest } from "../history/model/access-schema.ts";
+import type {
+  NewNote,
+  Note,
+  Identity,
+  PersonToken,
+  Session,
+  SignInRequest,
+  TokenRequest,
+} from "../history/model/access-schema.ts";
 import type { Following } from "../history/model/backend.ts";
 import { checkedName } from "../history/model/plain-input.ts";
 import type * as schema from "../history/model/schema.ts";
@@ -45,6 +53,7 @@ export interface SandboxHook {
 type AfterHub<Delegate> = Delegate extends (hub: never, ...rest: infer Rest) => unknown ? Rest : never;
 
 const PERSON = "/v1/people/{person}";
+const NOTES = `${PERSON}/notes`;
 const ACCOUNT = "/v1/accounts/{name}";
 const CAMPAIGN = "/v1/campaigns/{name}";
 const ENDPOINT = "/v1/endpoints/{name}";
@@ -202,6 +211,26 @@ export class Hub extends HistoryMethods {
    */
   override updatePerson(person: string, patch: schema.PersonPatch): Promise<schema.PersonInfo> {
     return super.updatePerson(person, { lease: currentLease(person), ...patch } as schema.PersonPatch);
+  }
+
+  /** Adds a private note about a person. Only agents and administrators can use notes. */
+  addNote(person: string, note: NewNote, options?: CallOptions): Promise<Note> {
+    return this.#call("POST", NOTES, { person }, { ...note, id: note.id ?? randomKey() }, "repeatable", options);
+  }
+
+  /** Returns the private notes about a person, oldest first. */
+  listNotes(person: string, options?: CallOptions & Pick<schema.ListOptions, "linked">): Promise<{ items: Note[] }> {
+    return this.#get(NOTES, { person }, { linked: options?.linked }, options);
+  }
+
+  /** Deletes a private note. A colleague's note needs the permission to delete. */
+  deleteNote(person: string, id: string, options?: CallOptions): Promise<void> {
+    return this.#call("DELETE", `${NOTES}/{id}`, { person, id }, undefined, "repeatable", options);
+  }
+
+  /** Returns a page of the private notes about all people. */
+  exportNotes(options?: CallOptions & Pick<schema.PageOptions, "cursor">): Promise<schema.Page<Note>> {
+    return this.#get("/v1/notes", {}, { cursor: options?.cursor }, options);
   }
 
   /** Returns the name under which the audit log records a person. */

@@ -8,6 +8,7 @@ import { feedPositionOf } from "./partition/positions.ts";
 import { expire } from "./files/removal.ts";
 import { observed } from "./model/telemetry.ts";
 import type { PeopleDirectory } from "./people/directory.ts";
+import type { Notes } from "./people/notes.ts";
 
 const TICK_MS = 1000;
 const CLEANUP_MS = 60_000;
@@ -26,6 +27,7 @@ export async function runBackgroundJobs(
   flusher: Flusher,
   eraser: Eraser,
   directory: PeopleDirectory,
+  notes: Notes,
   signal: AbortSignal,
 ): Promise<void> {
   const { settings, logger, mentions, keys, hubs } = people.services;
@@ -90,6 +92,7 @@ export async function runBackgroundJobs(
     repeat("cleanup", UNFINISHED_MS, cleanUp),
     repeat("expiry of revocations", HOUR_MS, () => erasures.revocations.dropExpired()),
     repeat("expiry of digests", HOUR_MS, () => erasures.records.dropOldDigests()),
+    repeat("expiry of notes", expiryMs, () => notes.sweep(signal)),
     // A hub can miss the announcement of another hub's erasure.
     repeat("check for recent erasures", CLEANUP_MS, () => erasures.learnRepeats()),
     keepHistoryMs < Infinity && repeatExpiry(),

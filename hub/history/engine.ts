@@ -27,6 +27,7 @@ import { runBackgroundJobs } from "./background.ts";
 import { defineBackup } from "./backup/save.ts";
 import { defineConversion } from "./files/conversion.ts";
 import { type Erased, Eraser } from "./erasure/eraser.ts";
+import type { ExportScope } from "./exports.ts";
 import { Feed } from "./follow/feed.ts";
 import { FileTransfers } from "./files/file-transfers.ts";
 import { Flusher } from "./files/flusher.ts";
@@ -43,7 +44,8 @@ import { closedError, type LoadedPeople } from "./partition/loaded-people.ts";
 import { PeopleDirectory } from "./people/directory.ts";
 import { eraseLinked, type Erasing } from "./erasure/linked-erasure.ts";
 import { LinkedPages, parsed } from "./people/linked-pages.ts";
-import { Links, type Scope } from "./people/links.ts";
+import { Links } from "./people/links.ts";
+import { Notes } from "./people/notes.ts";
 import { Runner } from "./partition/runner.ts";
 import * as schema from "./model/schema.ts";
 import { SqlRunner } from "./sql/runner.ts";
@@ -54,6 +56,7 @@ export class Engine implements Backend {
   readonly runner: Runner;
   readonly links: Links;
   readonly linkedPages: LinkedPages;
+  readonly notes: Notes;
   readonly directory: PeopleDirectory;
   readonly across: Across;
   readonly erasures: Erasures;
@@ -88,6 +91,7 @@ export class Engine implements Backend {
     const runner = (this.runner = new Runner(people, flusher, groups));
     this.links = new Links(people, runner);
     this.linkedPages = new LinkedPages(runner);
+    const notes = (this.notes = new Notes(people, runner));
     const eraser = new Eraser(people, erasures, runner, flusher, groups, this.links);
     const directory = (this.directory = new PeopleDirectory(people, runner, this.links));
     this.across = new Across(people, runner, this.#sql, directory);
@@ -105,6 +109,7 @@ export class Engine implements Backend {
       people,
       runner,
       directory,
+      notes,
       flusher,
       eraser,
       sql: this.#sql,
@@ -112,7 +117,7 @@ export class Engine implements Backend {
     });
     this.#backUp = defineBackup(people, runner);
     this.convert = defineConversion(people, runner);
-    this.#background = runBackgroundJobs(people, flusher, eraser, directory, this.#stopping.signal);
+    this.#background = runBackgroundJobs(people, flusher, eraser, directory, notes, this.#stopping.signal);
   }
 
   async append(
@@ -294,10 +299,14 @@ export class Engine implements Backend {
 
   async *export(name: string, given: schema.ExportOptions = {}): AsyncGenerator<Uint8Array> {
     const options = checked("options", schema.ExportOptions, given);
-    yield* this.exportWith(name, await this.links.scopeOf(name, options.linked), options);
+    yield* this.exportWith(name, { ...(await this.links.scopeOf(name, options.linked)), hasNotes: true }, options);
   }
 
-  async *exportWith(name: string, scope: Scope, { linked, partial }: schema.ExportOptions): AsyncGenerator<Uint8Array> {
+  async *exportWith(
+    name: string,
+    scope: ExportScope,
+    { linked, partial }: schema.ExportOptions,
+  ): AsyncGenerator<Uint8Array> {
     const missing: schema.MissingPerson[] = [];
     if (linked !== false && scope.hasAttributes) await this.links.groupOf(name, undefined, missing);
     yield* await this.#owner.export(this.pseudonymOf(name), { ...scope, partial, missing });

@@ -12,6 +12,7 @@ import { blockAt, despiteUnreadable } from "./partition/reads.ts";
 import type { ForPerson, Runner } from "./partition/runner.ts";
 import { withoutInternals } from "./model/visibility.ts";
 import type { Scope } from "./people/links.ts";
+import type { Notes } from "./people/notes.ts";
 import { exportArchive, type Exported } from "./transfer/export.ts";
 
 /** A page of this size takes a few milliseconds to decrypt. */
@@ -26,7 +27,7 @@ interface PageRequest {
 }
 
 /** The part of the directory that the caller may see. */
-interface View extends Pick<Scope, "hasAttributes"> {
+interface View extends Pick<ExportScope, "hasAttributes" | "hasNotes"> {
   readonly names: readonly string[];
 }
 
@@ -39,6 +40,8 @@ interface Page {
 }
 
 export interface ExportScope extends Scope, Pick<ExportOptions, "partial"> {
+  /** Whether the caller may read private notes. */
+  readonly hasNotes?: boolean | undefined;
   /** The linked histories whose names cannot be read. */
   readonly missing?: readonly MissingPerson[];
 }
@@ -51,6 +54,7 @@ export function defineExport(
   people: LoadedPeople,
   runner: Runner,
   transfers: FileTransfers,
+  notes: Notes,
   describe: (pseudonym: string) => Promise<PersonInfo | undefined>,
 ): ForPerson<ExportScope | undefined, AsyncIterable<Uint8Array>> {
   const page = runner.defineRead("exportPage", readPage);
@@ -80,11 +84,12 @@ export function defineExport(
       const linked = view.names.filter((name) => name !== found.name);
       return { ...withoutInternals(found), ...(view.hasAttributes && found), linked };
     }
-    return { source: { lane: pseudonym, read }, files: files(), describe: info };
+    const noted = view.hasNotes === true && historyId !== undefined ? [{ pseudonym, id: historyId }] : [];
+    return { source: { lane: pseudonym, read }, files: files(), describe: info, notes: () => notes.of(noted) };
   }
   return runner.defineUse("export", ({ pseudonym, key, tail }, scope: ExportScope | undefined) => {
-    const { covered = [], others = [], hasAttributes = false, partial, missing } = scope ?? {};
-    const view = { names: [key?.name ?? "", ...covered.map(({ name }) => name), ...others], hasAttributes };
+    const { covered = [], others = [], hasAttributes = false, hasNotes, partial, missing } = scope ?? {};
+    const view = { names: [key?.name ?? "", ...covered.map(({ name }) => name), ...others], hasAttributes, hasNotes };
     const linked = new Map<string, Exported | undefined>();
     for (const member of covered) linked.set(member.name, exported(member.pseudonym, member.id, view));
     for (const name of others) linked.set(name, undefined);

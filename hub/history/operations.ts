@@ -12,6 +12,7 @@ import { findRow } from "./partition/reads.ts";
 import { sourceOf } from "./files/source.ts";
 import { isLive, messageOf, withRole } from "./model/row.ts";
 import type { PeopleDirectory } from "./people/directory.ts";
+import type { Notes } from "./people/notes.ts";
 import type { Runner } from "./partition/runner.ts";
 import type { MessagePatch, SqlQuery } from "./model/schema.ts";
 import type { SqlRunner } from "./sql/runner.ts";
@@ -21,6 +22,7 @@ export interface OperationParts {
   readonly people: LoadedPeople;
   readonly runner: Runner;
   readonly directory: PeopleDirectory;
+  readonly notes: Notes;
   readonly flusher: Flusher;
   readonly eraser: Eraser;
   readonly sql: SqlRunner;
@@ -41,7 +43,16 @@ interface Sql {
 export type Operations = ReturnType<typeof defineOperations>;
 
 /** Defines the part of each operation that runs at the person's owner. The arguments have been validated. */
-export function defineOperations({ people, runner, directory, flusher, eraser, sql, transfers }: OperationParts) {
+export function defineOperations({
+  people,
+  runner,
+  directory,
+  notes,
+  flusher,
+  eraser,
+  sql,
+  transfers,
+}: OperationParts) {
   const { hubs } = people.services;
   const flush = async (number: number): Promise<void> => flusher.flushAll([await people.running(number)]);
   const defineUpdate = (name: "update" | "attach") =>
@@ -72,7 +83,7 @@ export function defineOperations({ people, runner, directory, flusher, eraser, s
     sql: runner.defineUse("sql", (person, { query, format, caller }: Sql, signal) =>
       sql.query(sourceOf(person), query, format, signal, caller),
     ),
-    export: defineExport(people, runner, transfers, (pseudonym) => directory.find(pseudonym)),
+    export: defineExport(people, runner, transfers, notes, (pseudonym) => directory.find(pseudonym)),
     erase: defineErase("erase", false),
     eraseWithOptOut: defineErase("eraseWithOptOut", true),
     flush: hubs.atOwner("flush", flush, { isRepeatable: true }),

@@ -102,6 +102,7 @@ BODIES = {
     "sqlAll": {"sql": "select * from messages join people on name = person limit 5"},
     "putAccount": {"type": "sandbox"},
     "putEndpoint": {"url": MOCK_URL},
+    "addNote": {"text": "Prefers calls"},
     "updatePerson": {"handledBy": "human"},
     "reply": {"lease": "lease", **MESSAGE},
 }
@@ -168,6 +169,8 @@ def seed(case: Case) -> None:
         call("POST", f"/v1/people/{other}/messages", json={"text": "Hello"})
         hooks.pin(body, "person", other)
         hooks.set_names(case, {"other": other})
+    elif operation == "addNote":
+        hooks.pin(body, "id", new_name())
     elif operation == "cancel":
         hooks.set_names(case, shared(new_campaign))
     elif operation == "listTemplates":

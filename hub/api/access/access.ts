@@ -21,6 +21,7 @@ import {
   type Caller,
   callerKey,
   endpointKey,
+  isStaff,
   type Permission,
   PERSON_VERBS,
   personKey,
@@ -190,6 +191,12 @@ export class Access {
   /** Throws unless the caller may send with each of these accounts, whether or not it exists. */
   checkAccounts(admission: Admission, accounts: readonly string[]): void {
     for (const account of new Set(accounts)) this.#requireAny(admission, ["write"], accountKey(account));
+  }
+
+  /** Throws unless the caller may use private notes. The permissions on a person are not enough for that. */
+  checkStaff(admission: Admission): void {
+    if (!isStaff(admission.caller, admission.isReadOnly ? "read" : "write"))
+      this.#deny(admission, "Only agents and administrators can use notes. Sign in as one");
   }
 
   /** Throws if the caller's token is limited to other conversations. */

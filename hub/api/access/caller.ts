@@ -48,4 +48,8 @@ export const personKey = (person: string): string => `person/${person}`;
 export const callerKey = ({ person, user = "" }: Caller): string =>
   person === undefined ? `user ${user}` : `person ${person}`;
 
+/** Returns whether a caller is an agent or an administrator, who alone may use private notes. */
+export const isStaff = (caller: Caller, verb: Verb = "read"): boolean =>
+  caller.person === undefined && (caller.may("read", AGENT_KEY) || caller.may(verb, ADMIN_KEY));
+
 export const isPerson = (key: string): boolean => key.startsWith("person ");

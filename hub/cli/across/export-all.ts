@@ -1,4 +1,5 @@
 import { existsSync, readdirSync, rmSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { ignore } from "../../../common/concurrency.ts";
@@ -18,9 +19,9 @@ import {
 import type { ExportStart, Message } from "../../history/model/schema.ts";
 import { formatMissing } from "../format.ts";
 import { Part, SPOOL, STATE, UNKNOWN, type Version } from "./part.ts";
-import { PEOPLE, writeTable } from "./tables.ts";
+import { NOTES, PEOPLE, writeTable } from "./tables.ts";
 
-type Source = Pick<Hub, "people" | "exportMessages">;
+type Source = Pick<Hub, "people" | "exportMessages" | "exportNotes">;
 
 export interface ExportReport {
   /** The number of people in the export. */
@@ -62,6 +63,7 @@ export async function exportAll(
       sign.write(Readable.from([Buffer.from(JSON.stringify({ missing: [...missing.values()] }))]));
     await markIncomplete();
     const listed = await exportPeople(hub, folder, missing);
+    await exportNotes(hub, folder, missing);
     const report = { people: listed.size, updatedPeople: 0, removedPeople: 0, messages: 0 };
     const added = new Map(listed);
     /** The people of each part who must be read again. */
@@ -142,6 +144,25 @@ async function exportPeople(hub: Source, folder: string, missing: Missing): Prom
   }
   await writeTable(join(folder, "people/people.parquet"), PEOPLE, batches());
   return listed;
+}
+
+/** Writes the table of private notes. There is none if the caller may not read them, or the hub is of release 0.4.0. */
+async function exportNotes(hub: Source, folder: string, missing: Missing): Promise<void> {
+  let page = await hub.exportNotes().catch((error: unknown) => {
+    if (!ConcordError.is(error) || !["CONCORD_PERMISSION_DENIED", "CONCORD_NOT_FOUND"].includes(error.code))
+      throw error;
+  });
+  // The table of an earlier run may have notes about people who have been erased since.
+  if (page === undefined) return rm(join(folder, "notes"), { recursive: true, force: true });
+  async function* batches(): AsyncGenerator<string[]> {
+    while (page !== undefined) {
+      for (const each of page.missing ?? []) missing.set(each.person ?? each.message, each);
+      yield page.items.map((note) => JSON.stringify(note));
+      page = page.cursor === undefined ? undefined : await hub.exportNotes({ cursor: page.cursor });
+    }
+  }
+  await makeDirectory(join(folder, "notes"));
+  await writeTable(join(folder, "notes/notes.parquet"), NOTES, batches());
 }
 
 /** Yields the messages of these people. An unreadable person gets a version that makes the next run try again. */

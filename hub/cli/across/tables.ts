@@ -26,6 +26,18 @@ export const PEOPLE: Table = {
   parse: (line) => ({ ...PERSON_DEFAULTS, ...(JSON.parse(line) as object) }),
 };
 
+export const NOTES: Table = {
+  types: {
+    person: "VARCHAR",
+    id: "VARCHAR",
+    time: "TIMESTAMPTZ",
+    author: "VARCHAR",
+    authorName: "VARCHAR",
+    text: "VARCHAR",
+  },
+  parse: (line) => JSON.parse(line) as Record<string, unknown>,
+};
+
 type Conversion = readonly [NonNullable<ColumnSource["type"]>, (value: never) => unknown];
 const same = (value: unknown): unknown => value;
 const CONVERSIONS: Readonly<Record<string, Conversion>> = {

@@ -12,6 +12,7 @@ import { damagedFilesOf, summaryOf } from "../partition/reads.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
 import type { Forgotten, Removed } from "../partition/services.ts";
 import type { Links } from "../people/links.ts";
+import { notesUnder } from "../people/notes.ts";
 import type { Erasure, Erasures, Request } from "./erasures.ts";
 import type { Flusher } from "../files/flusher.ts";
 import { noteSkippedFiles } from "../files/removal.ts";
@@ -326,11 +327,12 @@ async function hasNoMessages(person: Person): Promise<boolean> {
   return true;
 }
 
-/** Returns whether an attachment, a running upload or a waiting event still needs a person's key. */
+/** Returns whether a note, an attachment, a running upload or a waiting event still needs a person's key. */
 async function isNeeded(person: Person): Promise<boolean> {
   const { services, claim } = person.partition;
-  const { cleanup, attachments, dependents } = services;
+  const { store, cleanup, attachments, dependents } = services;
   const key = person.existingKey;
+  if ((await store.count(notesUnder(services, person.pseudonym))) > 0) return true;
   // Without a running delivery, assume that events are waiting if a hub has ever used this partition.
   const hasEvents = await (dependents?.isWaiting(person) ?? feedPositionOf(services, claim.number).then(Boolean));
   return hasEvents || (await cleanup.hasUploads(key.id)) || (await attachments.ids(key)).length > 0;

@@ -19,6 +19,7 @@ import { Records, type Removal } from "./records.ts";
 import { Repeats } from "./repeats.ts";
 import { Revocations } from "./revocations.ts";
 import { addressesOf } from "../partition/activity.ts";
+import { notesUnder } from "../people/notes.ts";
 import type { Person } from "../partition/person.ts";
 
 /** The folder that holds the writes of erasures that a full store has rejected, until it has space again. */
@@ -116,7 +117,7 @@ export class Erasures implements KeyEraser {
    * @param marked - further keys to delete, because their folders contain an erasure marker
    */
   async replay(marked: readonly PersonKey[] = []): Promise<boolean> {
-    const { store, keys, folder, mentions, restores } = this.#parts;
+    const { store, keys, folder, restores } = this.#parts;
     const { floor } = restores;
     if (this.#replayed === floor) return false;
     const withoutRow = await this.records.missed();
@@ -134,7 +135,7 @@ export class Erasures implements KeyEraser {
       // Skip the addresses that belonged to another person at the time of the backup.
       const addresses = removal.addresses.filter((each) => !targets.taken.has(each));
       const erasure = { ...taskOf(removal, key), addresses, floor: this.#floor };
-      const deletions = key === undefined ? [] : [keys.deletion(pseudonym), mentions.deletion(pseudonym)];
+      const deletions = key === undefined ? [] : this.#deletionsOf(pseudonym);
       await this.#deletingData([...deletions, ...this.#writesOf(erasure)], (then) =>
         store.txn({ if: [this.records.isMissed(removal)], then }),
       );
@@ -272,10 +273,10 @@ export class Erasures implements KeyEraser {
 
   async #commit(person: Person, key: PersonKey | undefined, erasure: Erasure): Promise<Erasure> {
     const { pseudonym, partition } = person;
-    const { store, keys, folder, mentions } = this.#parts;
+    const { store, folder } = this.#parts;
     const { removal, timeMs, personId: file = removal.id } = erasure;
     const writes = [...(key ? [await partition.fileStates.retire(person)] : []), ...this.#writesOf(erasure)];
-    const deletions = [keys.deletion(pseudonym), mentions.deletion(pseudonym)];
+    const deletions = this.#deletionsOf(pseudonym);
     const commit = (operations: Operation[]): Promise<void> =>
       this.#deletingData(operations, (all) => writeAsOwner(store, partition.claim, all)).catch((error: unknown) => {
         // The outcome may be unknown, so the partition's state in memory can no longer be trusted.
@@ -303,6 +304,12 @@ export class Erasures implements KeyEraser {
     // A full disk must not fail the erasure. The task contains the record, and writes it before it finishes.
     await this.records.save(removal).then(() => this.#recorded.add(removal.id), ignore);
     return erasure;
+  }
+
+  /** Returns the deletions of a person's key and of their other entries in the store. */
+  #deletionsOf(pseudonym: string): Operation[] {
+    const { keys, mentions } = this.#parts;
+    return [keys.deletion(pseudonym), mentions.deletion(pseudonym), op.delete(notesUnder(this.#parts, pseudonym))];
   }
 
   /** Returns the writes that belong in the transaction which deletes a key. */

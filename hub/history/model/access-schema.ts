@@ -1,7 +1,9 @@
 import { type Static, Type } from "typebox";
+import { LIMITS } from "./limits.ts";
+import { LINKED } from "./schema.ts";
 import { CLOSED, name, optional, text } from "./schema-fields.ts";
 
-// The JSON schemas of tokens.
+// The JSON schemas of tokens, and of the notes that only the staff may read.
 
 /** The longest lifetime of a token. A single token cannot be revoked, and `Revocations` keeps an erasure this long. */
 export const TTL_SECONDS_MAX = 7 * 24 * 3600;
@@ -68,3 +70,25 @@ export const IdentityPatch = Type.Object(
   { displayName: Type.String({ maxLength: 200, description: "An empty name restores the user's own." }) },
   CLOSED,
 );
+
+export const NewNote = Type.Object(
+  {
+    id: optional(name("Makes a retry safe. It is unique among the person's notes. The default is a random one.")),
+    text: Type.String({ minLength: 1, maxLength: LIMITS.noteCharacters, description: "Plain text." }),
+  },
+  CLOSED,
+);
+export type NewNote = Static<typeof NewNote>;
+
+export const Note = Type.Object({
+  id: name("Unique among the person's notes."),
+  person: name("The person whom the note is about."),
+  text: text("Plain text."),
+  time: text("When the note was added, in UTC."),
+  author: optional(name("The user who wrote it. It is absent with `--auth=off`.")),
+  authorName: optional(text("The author's `displayName` at that time, if they had one.")),
+});
+export type Note = Static<typeof Note>;
+
+export const NoteList = Type.Object({ items: Type.Array(Note) });
+export const NoteOptions = Type.Object({ linked: optional(LINKED) }, CLOSED);

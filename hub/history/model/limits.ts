@@ -13,6 +13,9 @@ export const LIMITS = {
   copies: 100,
   linkedHistories: 32,
   filesInMessage: 100,
+  noteCharacters: 4000,
+  /** The stored size of all notes about one person. */
+  notesBytes: 256 * KIB,
   pageItems: 1000,
   sqlBytes: 256 * MIB,
   sqlRows: 100_000,

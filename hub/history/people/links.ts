@@ -101,6 +101,11 @@ export class Links {
     await this.#saveHalf(second, first, { isRemoved: true });
   }
 
+  /** Loads a history at its owner, and returns it unless it does not exist. */
+  load(name: string): Promise<Member | undefined> {
+    return this.#read(this.#pseudonymOf(name), undefined);
+  }
+
   /** Returns the rest of a history's group, as far as the caller may read it. */
   async readable(name: string, may: Covering["may"] = () => true): Promise<Member[]> {
     return (await this.groupOf(name, may, [])).filter((member) => member.name !== name);

@@ -3,6 +3,7 @@ import { constants, crc32, createDeflateRaw } from "node:zlib";
 import { Zip, type ZipInputFile } from "fflate";
 import { ByteWriter, type ColumnSource, ParquetWriter } from "hyparquet-writer";
 import { ConcordError } from "../../../common/errors.ts";
+import type { Note } from "../model/access-schema.ts";
 import type { Download } from "../model/backend.ts";
 import { INCOMPLETE, isListed, missingPerson, type MissingPerson } from "../model/partial.ts";
 import { contentColumns, publicColumns, schemaOf } from "../parquet/columns.ts";
@@ -28,6 +29,8 @@ export interface Exported {
   readonly files: AsyncIterable<Download>;
   /** Returns the person's entry in the directory, if they have one. */
   describe?(): Promise<PersonInfo | undefined>;
+  /** Returns the private notes that the caller may read. */
+  notes?(): Promise<readonly Note[]>;
 }
 
 interface Entry {
@@ -136,6 +139,8 @@ async function* entries(history: Exported): AsyncGenerator<Entry> {
   }
   yield { name: "files.jsonl", content: jsonLines(list), compress: true };
   if (info !== undefined) yield { name: "person.json", content: jsonLines([info]), compress: true };
+  const notes = (await history.notes?.()) ?? [];
+  if (notes.length > 0) yield { name: "notes.jsonl", content: jsonLines(notes), compress: true };
 }
 
 const linesOf = (batch: readonly string[]): string => `${batch.join("\n")}\n`;

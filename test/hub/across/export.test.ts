@@ -22,6 +22,7 @@ const on = (day: number, text = `day ${day}`) => ({ text, time: new Date(Date.UT
 type Source = Parameters<typeof exportAll>[0];
 const sourceOf = (engine: Engine): Source => ({
   people: (options) => engine.people(options),
+  exportNotes: (options) => engine.notes.all(options?.cursor),
   exportMessages: async (people) => {
     const { items, rest } = await engine.across.exportPage({ people });
     return { items: items.map((json) => JSON.parse(json) as Message), rest };

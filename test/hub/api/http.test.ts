@@ -112,6 +112,7 @@ test("the OpenAPI document is valid, and every route responds as documented", as
   await call("fail", bot, { json: { lease } });
   await call("updatePerson", {}, { json: { handledBy: "human" } });
   await call("retry");
+  await call("addNote", {}, { json: { id: "n", text: "a" } });
   await call("link", {}, { json: { person: "sandbox:ann" } });
   await call("sqlAll", {}, { json: { sql: "select count(*) as n from people", since: "2020-01-01" } });
   await call("exportMessages", {}, { json: { people: [{ name: "described" }] } });
@@ -132,6 +133,7 @@ test("the OpenAPI document is valid, and every route responds as documented", as
   await call("verifyHook", { account: "page" }, {}, "?hub.mode=subscribe&hub.verify_token=verify&hub.challenge=1");
   await call("deleteAccount", { name: "page" });
   for (const { id, method } of ROUTES) if (method === "GET" && !called.has(id)) await call(id);
+  await call("deleteNote", { id: "n" });
   await call("deleteEndpoint");
   await call("deleteAccount");
   await call("createToken");

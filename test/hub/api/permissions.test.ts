@@ -12,6 +12,8 @@ const REQUIRED: Record<string, string[]> = {
   readAll: ["followAll", "sqlAll", "exportMessages"],
   link: ["link", "unlink"],
   list: ["people"],
+  readNotes: ["listNotes", "exportNotes"],
+  writeNotes: ["addNote", "deleteNote"],
   cancel: ["cancel"],
   seeAccount: ["getCampaign", "listCampaignFailures", "listTemplates"],
   controlCampaign: ["pauseCampaign", "resumeCampaign", "cancelCampaign", "retryCampaign"],
@@ -40,6 +42,8 @@ const MET_BY: Record<string, string[]> = {
   link: ["writeAll"],
   list: ["admin", "readAll"],
   seeBots: ["admin", "agent"],
+  readNotes: ["agent", "staffReader"],
+  writeNotes: ["agent", "staffWriter"],
   cancel: ["send"],
   seeAccount: ["admin", "send"],
   controlCampaign: ["operate", "send"],
@@ -64,7 +68,12 @@ async function issueAnnsTokens(): Promise<void> {
 
 beforeAll(async () => {
   hub = await startTestHub();
-  callers["root"] = { token: hub.token, has: [...ALL, "readAll", "writeAll", "send", "admin", "operate", "endpoint"] };
+  callers["root"] = {
+    token: hub.token,
+    has: [...ALL, "readAll", "writeAll", "send", "admin", "operate", "endpoint", "staffReader", "staffWriter"],
+  };
+  const auditor = await hub.user("auditor", "read hub/admin", "read hub/person/ --prefix");
+  callers["auditor"] = { token: auditor, has: ["read", "readAll", "admin", "staffReader"] };
   callers["bot"] = { token: await hub.user("bot", "write hub/endpoint/x"), has: ["endpoint"] };
   callers["other bot"] = { token: await hub.user("bot2", "write hub/endpoint/x2", "read hub/endpoint/x"), has: [] };
   callers["send"] = { token: await hub.user("send", "write hub/account/sandbox"), has: ["send"] };

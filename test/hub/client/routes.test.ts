@@ -47,6 +47,12 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     const everyone = await client.sqlAll("SELECT text FROM messages WHERE person = ?", [name], { since: new Date(0) });
     expect(everyone.rows).toEqual([{ text: "On the web" }]);
     expect(await client.exportMessages([{ name }])).toMatchObject({ items: [{ text: "On the web" }], rest: [] });
+    const note = await client.addNote(person, { text: "Prefers calls" });
+    expect([await client.listNotes(person), await client.exportNotes()]).toEqual([
+      { items: [note] },
+      { items: [note] },
+    ]);
+    await client.deleteNote(person, note.id);
     await client.deleteFile(person, file.id);
     await client.delete(person, id);
     await client.deleteConversation(person, "trip");

@@ -1,0 +1,80 @@
+import { Type } from "typebox";
+import { NewNote, Note, NoteList, NoteOptions } from "../../history/model/access-schema.ts";
+import { checked } from "../../history/model/input.ts";
+import { partialPageOf } from "../../history/model/schema.ts";
+import { callerKey, personKey } from "../access/caller.ts";
+import { json, type Route, route } from "../route.ts";
+import { coveringOf } from "./link-routes.ts";
+
+const NOTES = "/v1/people/{person}/notes";
+const PageStart = Type.Object({
+  cursor: Type.Optional(Type.String({ pattern: "^[\\w/-]{0,100}$", description: "From the previous page." })),
+});
+
+/** The operations on private notes. Beside its permission, each requires an agent or an administrator. */
+export const NOTE_ROUTES: readonly Route[] = [
+  route({
+    id: "addNote",
+    method: "POST",
+    path: NOTES,
+    permission: "write",
+    priority: "write",
+    summary: "Adds a private note about a person. Only agents and administrators can use notes",
+    body: NewNote,
+    status: 201,
+    response: json(Note),
+    async handle({ engine, delivery, access, admission, names, body }) {
+      access.checkStaff(admission);
+      const author = admission.caller.user;
+      const authorName = author && (await delivery.agents.nameOf(author));
+      const by = { ...(author && { author }), ...(authorName && { authorName }) };
+      return access.audited(admission, () => engine.notes.add(names.person, body, by, callerKey(admission.caller)));
+    },
+  }),
+  route({
+    id: "listNotes",
+    method: "GET",
+    path: NOTES,
+    permission: "read",
+    priority: "read",
+    summary: "Lists the private notes about a person, oldest first",
+    query: NoteOptions,
+    response: json(NoteList),
+    async handle({ engine, access, admission, names, query }) {
+      access.checkStaff(admission);
+      const own = await engine.links.load(names.person);
+      const { may } = coveringOf(admission, "read");
+      const linked = query.linked === true ? await engine.links.readable(names.person, may) : [];
+      return { items: own === undefined ? [] : await engine.notes.of([own, ...linked]) };
+    },
+  }),
+  route({
+    id: "deleteNote",
+    method: "DELETE",
+    path: `${NOTES}/{id}`,
+    permission: "write",
+    priority: "write",
+    summary: "Deletes a private note. A colleague's note needs the permission to delete too",
+    handle({ engine, access, admission, names }) {
+      access.checkStaff(admission);
+      const { caller } = admission;
+      const author = caller.may("delete", personKey(names.person)) ? undefined : (caller.user ?? "");
+      return access.audited(admission, () => engine.notes.delete(names.person, names.id, author));
+    },
+  }),
+  route({
+    id: "exportNotes",
+    method: "GET",
+    path: "/v1/notes",
+    permission: "readAll",
+    priority: "query",
+    summary: "Returns the private notes about all people, in pages",
+    query: PageStart,
+    response: json(partialPageOf(Note)),
+    handle({ engine, access, admission, query }) {
+      access.checkStaff(admission);
+      const { cursor } = checked("options", PageStart, query);
+      return access.audited(admission, () => engine.notes.all(cursor));
+    },
+  }),
+];
