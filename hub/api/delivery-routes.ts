@@ -2,7 +2,7 @@ import { ConcordError } from "../../common/errors.ts";
 import * as schema from "../delivery/schema.ts";
 import * as turns from "../delivery/turn-schema.ts";
 import { checkedName } from "../history/model/input.ts";
-import { Diagnosis, Message, pageOf, PageOptions, partialPageOf } from "../history/model/schema.ts";
+import { Diagnosis, Message, pageOf, PageOptions, partialPageOf, ReplyRules } from "../history/model/schema.ts";
 import { accountKey, ADMIN_KEY, callerKey, personKey } from "./access/caller.ts";
 import { addMessages, addsMessages, namesIn } from "./messages/batches.ts";
 import { coveringOf } from "./people/link-routes.ts";
@@ -51,6 +51,21 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     handle({ delivery, access, admission, body }) {
       access.checkAccounts(admission, namesIn([body], "account"));
       return delivery.typing(body);
+    },
+  }),
+  route({
+    id: "getReplyRules",
+    method: "GET",
+    path: `${ACCOUNT}/reply-rules`,
+    permission: "send",
+    priority: "read",
+    summary: "Returns the limits of an agent's reply to a person. Its `window` requires permission to read the person",
+    query: schema.ReplyRulesOptions,
+    response: json(ReplyRules),
+    handle({ delivery, access, admission, names, query }) {
+      access.checkAccounts(admission, [names.name]);
+      const mayRead = (person: string): boolean => admission.caller.may("read", personKey(person));
+      return delivery.forecasts.replyRules({ account: names.name, to: query.to }, mayRead);
     },
   }),
   route({

@@ -273,6 +273,11 @@ export class Hub extends HistoryMethods {
     return this.#get(`${ACCOUNT}/templates`, { name: account }, options);
   }
 
+  /** Returns the limits of an agent's reply to the address `to`, and until when the channel accepts one. */
+  getReplyRules(account: string, to: string): Promise<schema.ReplyRules> {
+    return this.#get(`${ACCOUNT}/reply-rules`, { name: account }, { to });
+  }
+
   /** Removes an account. Its queued messages fail. */
   deleteAccount(name: string): Promise<void> {
     return this.#call("DELETE", ACCOUNT, { name }, undefined, "write");

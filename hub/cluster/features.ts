@@ -57,6 +57,7 @@ const GATES = {
   followedTypes: { since: "0.4.0", subject: "Following with types" },
   turnHandovers: { since: "0.5.0", subject: "A handover with only a lease" },
   notes: { since: "0.5.0", subject: "A note" },
+  humanAgent: { since: "0.5.0" },
   // The hub works without these during an upgrade.
   parkedMessages: { since: "0.3.0" },
   trackedAttempts: { since: "0.3.0" },

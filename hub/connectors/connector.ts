@@ -1,5 +1,13 @@
 import type { TSchema } from "typebox";
-import type { Failure, Finding, Message, MessageFile, Quote, TemplateInfo } from "../history/model/schema.ts";
+import type {
+  Failure,
+  Finding,
+  Message,
+  MessageFile,
+  Quote,
+  ReplyRules,
+  TemplateInfo,
+} from "../history/model/schema.ts";
 
 export type { TemplateInfo };
 
@@ -88,6 +96,14 @@ export interface Outgoing extends Message {
   readonly deletedChannelId?: string | undefined;
   /** Identifies the message in receipts and echoes, in under 100 ASCII characters. Attach it to the last part only. */
   readonly reference: string;
+  /** A human agent has written the message. */
+  readonly isByAgent?: boolean | undefined;
+}
+
+/** The limits that `Connector.validate` and the channel enforce. */
+export interface ChannelRules extends Omit<ReplyRules, "window"> {
+  /** How long an agent can reply after the person's last message. @default Connector.replyWindowMs */
+  readonly agentWindowMs?: number | undefined;
 }
 
 export interface Sent {
@@ -314,6 +330,10 @@ export interface Connector<Settings = Record<string, unknown>> {
   readonly ignoresMetadata?: boolean;
   /** This long after a person's last message, the channel delivers only templates. A dry run reports that. */
   readonly replyWindowMs?: number;
+  /** A sentence with the step that works once that window has closed. It is added to such errors. */
+  readonly closedWindowAdvice?: string;
+  /** Returns the limits of a reply, which let a form check it before it is sent. */
+  replyRules?(address: string, account: Account<Settings>): ChannelRules;
   /** The channel's notices of opt-outs are only about marketing, so they stop no `transactional` message. */
   readonly optsOutOfMarketing?: boolean;
   /** The limits for a message that has stricter ones, such as one to a group. */

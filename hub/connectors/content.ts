@@ -2,6 +2,7 @@ import mime from "mime";
 import { invalidArgument } from "../../common/errors.ts";
 import type { MessageFile } from "../history/model/schema.ts";
 import type { Draft } from "./connector.ts";
+import { standardTypeOf } from "./file-rules.ts";
 
 // Helpers that the connectors share.
 
@@ -47,30 +48,11 @@ export interface DescribedFile {
   readonly kind: "image" | "audio" | "video" | "document";
 }
 
-/** The names that browsers, phones and libraries use for the formats that channels know. */
-const ALIASES: Readonly<Record<string, RegExp>> = {
-  "image/jpeg": /^image\/(x-)?(p?jpe?g|jfif)$/,
-  "image/png": /^image\/x-png$/,
-  "audio/aac": /^audio\/(x-aac|aacp|x-hx-aac-adts|vnd\.dlna\.adts)$/,
-  "audio/amr": /^audio\/(x-amr|amr-nb)$/,
-  "audio/mp4": /^audio\/(x-)?(m4a|mp4a?|mp4a-latm)$/,
-  "audio/mpeg": /^audio\/(x-)?(mp3|mpg|mpeg(-?3)?)$/,
-  "audio/ogg": /^(audio\/(x-)?(opus|ogg|oga|opus\+ogg)|application\/(x-)?ogg)$/,
-  "audio/wav": /^audio\/(x-|x-pn-|vnd\.)?wave?$/,
-  "video/3gpp": /^video\/(x-)?3gpp?$/,
-  "video/mp4": /^(video\/(x-)?(m4v|mp4|mpeg4)|application\/mp4)$/,
-  "application/pdf": /^(application\/(x-pdf|acrobat|vnd\.pdf)|text\/(x-)?pdf)$/,
-  "application/msword": /^application\/(x-msword|vnd\.ms-word)$/,
-  "application/vnd.ms-excel": /^application\/(x-)?(ms-?)?excel$/,
-  "application/vnd.ms-powerpoint": /^application\/(x-)?(ms-?)?powerpoint$/,
-};
 /** Generic media types, for which the file extension is more reliable. Content sniffers report Office files as ZIP. */
 const VAGUE_TYPE = /^(binary\/octet-stream|application\/(unknown|(x-|force-)?download|(x-)?zip(-compressed)?))$/;
 
-function formatOf(type: string, guessed: string): string {
-  const best = VAGUE_TYPE.test(type) && guessed !== UNKNOWN_TYPE ? guessed : type;
-  return Object.keys(ALIASES).find((format) => ALIASES[format]?.test(best)) ?? best;
-}
+const formatOf = (type: string, guessed: string): string =>
+  standardTypeOf(VAGUE_TYPE.test(type) && guessed !== UNKNOWN_TYPE ? guessed : type);
 
 /** Completes the name and type of a file from each other and from its URL. */
 export function describeFile(file: Pick<MessageFile, "name" | "type" | "url">): DescribedFile {

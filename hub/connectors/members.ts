@@ -4,7 +4,9 @@ type Release = NonNullable<Connector["writtenFor"]>;
 
 const RELEASES: readonly Release[] = ["0.2.0", "0.3.0", "0.4.0", "0.5.0"];
 /** The release that added each member after 0.2.0. Every new member needs an entry. A `step` returns a generator. */
-const ADDED: Readonly<Partial<Record<keyof Connector, Release | `${Release} ${"step" | "number" | "boolean"}`>>> = {
+const ADDED: Readonly<
+  Partial<Record<keyof Connector, Release | `${Release} ${"step" | "number" | "boolean" | "string"}`>>
+> = {
   typingMs: "0.3.0 number",
   isInternational: "0.3.0",
   isGroup: "0.3.0",
@@ -20,6 +22,8 @@ const ADDED: Readonly<Partial<Record<keyof Connector, Release | `${Release} ${"s
   ignoresMetadata: "0.4.0 boolean",
   replyWindowMs: "0.4.0 number",
   optsOutOfMarketing: "0.4.0 boolean",
+  closedWindowAdvice: "0.5.0 string",
+  replyRules: "0.5.0",
 };
 
 /**

@@ -16,6 +16,8 @@ import {
   text,
 } from "../history/model/schema.ts";
 
+export type { ReplyRules } from "../history/model/schema.ts";
+
 // The JSON of sending, accounts and endpoints. The types, the validation and the OpenAPI document are derived from it.
 
 const DAY_SECONDS = 86_400;
@@ -70,6 +72,8 @@ export type SendRequest = Static<typeof SendRequest>;
 
 export const TypingRequest = Type.Object(recipientFields, CLOSED);
 export type TypingRequest = Static<typeof TypingRequest>;
+
+export const ReplyRulesOptions = Type.Object({ to: name("The person's address on the channel.") }, CLOSED);
 
 const rate = (description: string) => optional(Type.Number({ exclusiveMinimum: 0, description }));
 

@@ -175,6 +175,9 @@ def seed(case: Case) -> None:
         hooks.set_names(case, shared(new_campaign))
     elif operation == "listTemplates":
         hooks.set_names(case, shared(new_account, "whatsapp"))
+    elif operation == "getReplyRules":
+        hooks.set_names(case, shared(new_account, "whatsapp"))
+        hooks.pin(case.query, "to", "15555550101")
     elif operation == "putEndpoint":
         hooks.pin(body, "secret", SECRET)
     elif operation == "verifyHook":

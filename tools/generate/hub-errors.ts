@@ -82,7 +82,7 @@ export const HUB_ERROR_GROUPS: readonly (readonly [title: string, codes: Meaning
 
 /** The meaning of each `error.reason` of a message with the status `failed`. */
 const REASONS: Readonly<Record<(typeof FAILURE_REASONS)[number], string>> = {
-  window_closed: "The person last wrote more than 24 hours ago. On WhatsApp, send a template.",
+  window_closed: "The person last wrote more than 24 hours ago. `detail` names the step that works.",
   unreachable: "The address does not exist, or the person has blocked the account.",
   opted_out: "The person has [opted out](../hub/opt-outs.md), or has turned off marketing messages at the channel.",
   held_back: "The channel chose not to deliver a marketing message.",

@@ -1,4 +1,4 @@
-import type { Draft } from "../connector.ts";
+import type { ChannelRules, Draft } from "../connector.ts";
 import { parseMarkdown } from "../text/markdown.ts";
 import { remembered } from "../text/remembered.ts";
 import { split } from "../text/split.ts";
@@ -44,7 +44,10 @@ const CHANNELS = {
 };
 type Channel = keyof typeof CHANNELS;
 
-export const textLimitOf = (channel: Channel): number => CHANNELS[channel].limit;
+export const textRuleOf = (channel: Channel): NonNullable<ChannelRules["text"]> => ({
+  limit: CHANNELS[channel].limit,
+  unit: channel === "Instagram" ? "bytes" : "characters",
+});
 
 interface Layout {
   /** Plain lines that follow the text, such as links. */

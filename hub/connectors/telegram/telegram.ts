@@ -9,7 +9,7 @@ import { isEphemeral } from "./ephemeral.ts";
 import { failureOf, problemOf } from "./errors.ts";
 import { receiveUpdates } from "./receive.ts";
 import { UPDATE_TYPES } from "./updates.ts";
-import { validate } from "./validate.ts";
+import { replyRules, validate } from "./validate.ts";
 
 const POLL_SECONDS = 25;
 
@@ -33,6 +33,8 @@ export const telegram: Connector<Bot["settings"]> = {
   isPrivate: isEphemeral,
   ownerOf,
   validate,
+  replyRules,
+  closedWindowAdvice: "Wait until the person writes again, or reply in the Telegram app of the business.",
   diagnose,
   send: sendOverPreview,
   preview,

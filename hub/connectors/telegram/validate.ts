@@ -1,12 +1,15 @@
 import { invalidArgument } from "../../../common/errors.ts";
-import type { Draft } from "../connector.ts";
+import type { ChannelRules, Draft } from "../connector.ts";
 import { characters, checkLimit, fieldsOf, MB, textOf } from "../content.ts";
 import { urlOfChoice } from "../text/links.ts";
 import { isBlank } from "../text/styled.ts";
-import { chatFieldsOf } from "./address.ts";
+import { chatFieldsOf, ownerOf } from "./address.ts";
 import type { Bot } from "./api.ts";
 import { hasOwnFormatting } from "./parts.ts";
 import { CAPTION_LENGTH, TEXT_LENGTH, textsOf } from "./text.ts";
+
+/** A bot can write in a business chat for this long after the customer's last message. */
+const BUSINESS_WINDOW_MS = 86_400_000;
 
 /** The emoji of `ReactionTypeEmoji`. Telegram writes them without U+FE0F, which keyboards add to some. */
 const REACTIONS = new Set(
@@ -44,6 +47,16 @@ function checkBusinessChat({ address, reaction, native }: Draft, { settings }: B
     throw invalidArgument("native.business_connection_id would send the message to another chat. Use `to`");
 }
 
+const uploadMegabytes = ({ settings }: Bot): number => (settings.localServer ? 2000 : 50);
+
+/** A picture that is too large for a photo is sent as a document, so all files have one limit. */
+export const replyRules = (chat: string, bot: Bot): ChannelRules => ({
+  text: { limit: TEXT_LENGTH, unit: "characters" },
+  caption: CAPTION_LENGTH,
+  files: [{ kind: "document", types: ["*/*"], bytes: uploadMegabytes(bot) * MB }],
+  agentWindowMs: ownerOf(chat) === undefined ? undefined : BUSINESS_WINDOW_MS,
+});
+
 export function validate(draft: Draft, bot: Bot): void {
   const { files = [], choices = [], reaction, thread } = draft;
   const native = fieldsOf(draft.native);
@@ -78,7 +91,7 @@ export function validate(draft: Draft, bot: Bot): void {
     if (isBlank(choice.text)) throw invalidArgument(`choices[${at}].text is invisible. Give the button a label`);
   }
   for (const [at, { url, bytes }] of files.entries()) {
-    const limit = url !== undefined ? 20 : bot.settings.localServer ? 2000 : 50;
+    const limit = url !== undefined ? 20 : uploadMegabytes(bot);
     if (url !== undefined && !/^https?:$/.test(URL.parse(url)?.protocol ?? ""))
       throw invalidArgument(
         `files[${at}].url is not an HTTP or HTTPS URL, so Telegram cannot fetch it. Upload the file`,

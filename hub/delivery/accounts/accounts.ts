@@ -119,6 +119,7 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
     const common = undeclared(connector, given);
     checkWords(common);
     if (common.optOutWords !== undefined) this.#options.hubs.require("optOutWords");
+    if (given["humanAgent"] === true) this.#options.hubs.require("humanAgent");
     const { renewed } = before ?? {};
     const isSame = (field: string): boolean => isDeepStrictEqual(given[field], before?.given[field]);
     return { given, ...(renewed && Object.keys(renewed).every(isSame) && { renewed }) };

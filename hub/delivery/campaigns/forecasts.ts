@@ -1,8 +1,10 @@
 import { mapInParallel } from "../../../common/concurrency.ts";
+import { isoTime } from "../../../common/text/iso-time.ts";
 import { checkedFields, findRow, type ForPerson, type Person, PersonKey } from "../../history/internal.ts";
 import type { SendForecast } from "../campaign-schema.ts";
 import type { Context } from "../context.ts";
-import { SendRequest } from "../schema.ts";
+import { type ReplyRules, SendRequest, type TypingRequest } from "../schema.ts";
+import { isByAgent } from "../send/calls.ts";
 import type { Outbox } from "../send/outbox.ts";
 import { recipientOf } from "../send/requests.ts";
 import { type Blockable, isBlocked, isBlockedElsewhere } from "../send/recipient.ts";
@@ -48,14 +50,36 @@ export class Forecasts {
       const { id, campaign, bulk, transactional = false, template, native, sendAt } = request;
       const { account, address: typed } = recipientOf(this.#context, "message", request);
       const { person: name, address } = await resolver.destinationOf(account, typed);
+      const isAgents = isByAgent({ ...request, id: id ?? "", time: isoTime(Date.now()), direction: "out" });
+      const agentWindowMs = isAgents ? account.connector.replyRules?.(address, account).agentWindowMs : undefined;
       // `native` can have a tag that the channel accepts outside the window.
-      const windowMs = (template ?? native) === undefined ? account.connector.replyWindowMs : undefined;
+      const windowMs =
+        (template ?? native) === undefined ? (agentWindowMs ?? account.connector.replyWindowMs) : undefined;
       const sinceMs = windowMs && Math.max(Date.now(), Date.parse(sendAt ?? "") || 0) - windowMs;
       const kind = campaign === undefined ? { bulk: bulk === true } : { bulk: true, campaign };
       const question = { name, account: account.name, address, id, sinceMs, transactional, ...kind };
       const outcome = await this.#outcomeOf(engine.pseudonymOf(name), question);
       return outcome === "known" || mayRead(name) ? outcome : "unchecked";
     });
+  }
+
+  /** Returns what the channel accepts as an agent's reply. The window reveals when the person last wrote. */
+  async replyRules(request: TypingRequest, mayRead: (person: string) => boolean): Promise<ReplyRules> {
+    const { engine, resolver } = this.#context;
+    const { account, address: typed } = recipientOf(this.#context, "request", request);
+    const { person, address } = await resolver.destinationOf(account, typed);
+    const { connector } = account;
+    const { agentWindowMs = connector.replyWindowMs, ...limits } = connector.replyRules?.(address, account) ?? {};
+    if (agentWindowMs === undefined || !mayRead(person)) return limits;
+    const last = await this.#outbox.lastReceived(engine.pseudonymOf(person), account.name);
+    const closesMs = last === undefined ? 0 : Date.parse(last.time) + agentWindowMs;
+    const window: ReplyRules["window"] = {
+      isOpen: closesMs > Date.now(),
+      ...(last && { closes: isoTime(closesMs) }),
+      step: connector.templates === undefined ? "wait" : "template",
+      advice: connector.closedWindowAdvice ?? "Wait until the person writes again.",
+    };
+    return { ...limits, window };
   }
 }
 

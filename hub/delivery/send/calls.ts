@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Changed, Exchange, Limits, Outgoing, Rejected, Retry, Sent, Shown } from "../../connectors/connector.ts";
 import {
+  authorOf,
   type Failure,
   findRow,
   isLive,
@@ -21,6 +22,10 @@ import { storableText } from "../storable.ts";
 
 // The steps that sends, previews, edits and deletions share when they call a channel.
 
+/** A bot that signs its messages with a `sender` is no agent, if it also gives its role. */
+export const isByAgent = (message: Parameters<typeof authorOf>[0]): boolean =>
+  authorOf(message) === "agent" && message.role !== "assistant";
+
 /** Completes a stored message for its connector. It changes the given object. */
 export async function outgoingOf(person: Person, message: Message): Promise<Outgoing> {
   const reference = referenceTo(person.existingKey, person.pseudonym, message.position) + roundOf(message);
@@ -31,6 +36,7 @@ export async function outgoingOf(person: Person, message: Message): Promise<Outg
     part: partsOf(message).length,
     original,
     reference,
+    isByAgent: isByAgent(message),
   });
   if (quoted === undefined || original !== undefined) return outgoing;
   return { ...outgoing, deletedChannelId: messageOf(quoted).channelId };
@@ -103,7 +109,9 @@ export async function persistently<Result>({ times, signal }: Context, write: ()
   }
 }
 
-export function failureOf({ reason, code, detail }: Failure, account: ActiveAccount): Failure {
+export function failureOf({ reason, code, detail: given }: Failure, account: ActiveAccount): Failure {
+  const advice = reason === "window_closed" ? account.connector.closedWindowAdvice : undefined;
+  const detail = advice === undefined ? given : `${(given ?? "The window has closed").replace(/\.$/, "")}. ${advice}`;
   return {
     reason,
     ...(code !== undefined && { code: storableText(code) }),

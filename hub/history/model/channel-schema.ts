@@ -121,6 +121,36 @@ export const OrderItem = Type.Object({
 });
 export type OrderItem = Static<typeof OrderItem>;
 
+export const FileRule = Type.Object({
+  kind: Type.Enum(["image", "audio", "video", "document"], { description: "How the channel shows the file." }),
+  types: Type.Array(text("A media type, or a pattern such as `audio/*` or `*/*`.")),
+  bytes: count("The largest size."),
+});
+export type FileRule = Static<typeof FileRule>;
+
+const ReplyWindow = Type.Object({
+  isOpen: Type.Boolean({ description: "The hub sees only messages, so a call or a reaction may have opened it too." }),
+  closes: optional(text("When it closes or has closed, in UTC. It is absent if the person has not written.")),
+  step: Type.Enum(["template", "wait"], { description: "What works once it is closed." }),
+  advice: text("That step as a sentence."),
+});
+
+/** What a channel accepts as an agent's reply to one person. A rule that the channel lacks is absent. */
+export const ReplyRules = Type.Object({
+  text: optional(
+    Type.Object({
+      limit: count("The longest text without `split`."),
+      unit: Type.Enum(["characters", "bytes"], { description: "Unicode code points, or bytes of UTF-8." }),
+    }),
+  ),
+  caption: optional(count("The characters that fit below a file. A longer text follows it as a message of its own.")),
+  files: optional(
+    Type.Array(FileRule, { description: "The first rule with a file's type applies. It must have one." }),
+  ),
+  window: optional(ReplyWindow),
+});
+export type ReplyRules = Static<typeof ReplyRules>;
+
 export const FAILURE_REASONS = [
   "window_closed",
   "unreachable",

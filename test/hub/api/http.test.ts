@@ -126,6 +126,7 @@ test("the OpenAPI document is valid, and every route responds as documented", as
   const { businessAccountId } = whatsApp;
   await call("putAccount", { name: "wa" }, { json: { ...whatsApp.account, businessAccountId } });
   await call("listTemplates", { name: "wa" });
+  await call("getReplyRules", { name: "wa" }, {}, "?to=15555550101");
   await call("deleteAccount", { name: "wa" });
   await until(async () => (await hub.delivery.failed("described")).items.length > 0);
   const meta = { token: "token", appSecret: "secret", verifyToken: "verify", apiUrl: hub.url };

@@ -18,7 +18,7 @@ const REQUIRED: Record<string, string[]> = {
   seeAccount: ["getCampaign", "listCampaignFailures", "listTemplates"],
   controlCampaign: ["pauseCampaign", "resumeCampaign", "cancelCampaign", "retryCampaign"],
   usersToken: ["listCampaigns", "updateMe"],
-  send: ["send", "checkMessages", "typing", "receiveHook"],
+  send: ["send", "checkMessages", "getReplyRules", "typing", "receiveHook"],
   admin: ["status", "pseudonym", "getAccount", "listAccounts", "listFailedMessages", "getEndpoint"],
   seeBots: ["listEndpoints", "listFailed"],
   operate: [
@@ -115,13 +115,14 @@ test.each(ROUTES.filter(({ id }) => id !== "verifyHook").map((route) => [route.i
     const required = Object.keys(REQUIRED).find((name) => REQUIRED[name]!.includes(id))!;
     const line = `${route.method} ${route.path
       .replace("{person}", id === "cancel" ? "sandbox:x" : "ann")
-      .replace(/\{account\}|\{name\}(?=\/templates)/, "sandbox")
+      .replace(/\{account\}|\{name\}(?=\/(templates|reply-rules))/, "sandbox")
+      .replace("reply-rules", "$&?to=x")
       .replace(/\{\w+\}/g, "x")}`;
     const outcome = async (token: string | undefined) => {
       const { status, code } = await hub.call(
         token,
         line,
-        id === "unlink" ? undefined : (BODIES[id] ?? BODIES[required]),
+        id === "unlink" || id === "getReplyRules" ? undefined : (BODIES[id] ?? BODIES[required]),
       );
       expect(status).toBeLessThan(500);
       return status === 401 || status === 403 ? `${status} ${String(code)}` : "admitted";

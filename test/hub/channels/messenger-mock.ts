@@ -15,6 +15,10 @@ export class MockMessenger extends MockGraph {
   readonly id: string;
   /** Uploaded files by id, and received files by name. Anyone can fetch them at `/cdn/<key>`. */
   readonly media = new Map<string, MockFile>();
+  /** People whose last message is older than 7 days. */
+  readonly closedWeeks = new Set<string>();
+  /** Meta has approved the app for the tag HUMAN_AGENT. */
+  hasHumanAgent = true;
   protected readonly object: string = "page";
 
   constructor(id = "100000000000011") {
@@ -81,7 +85,10 @@ export class MockMessenger extends MockGraph {
     if (!messaging_type || messengerProblemOf(message, this.object === "instagram") !== undefined)
       return graphError(100);
     if (upload !== undefined && !this.media.has(upload)) return graphError(100, 2018074);
-    if (this.closedWindows.has(recipient.id) && tag !== "HUMAN_AGENT")
+    if ((tag !== undefined) !== (messaging_type === "MESSAGE_TAG")) return graphError(100);
+    if (tag !== undefined && !this.hasHumanAgent)
+      return this.object === "page" ? graphError(100, 2018276) : graphError(10, undefined, 403);
+    if (this.closedWeeks.has(recipient.id) || (this.closedWindows.has(recipient.id) && tag !== "HUMAN_AGENT"))
       return graphError(10, this.object === "page" ? 2018278 : 2534022);
     const channelId = this.newId("m_out");
     this.show(recipient.id, { channelId, text: messengerTextOf(message), request });

@@ -65,6 +65,7 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     expect(await client.getAccount(name)).toMatchObject({ name, type: "whatsapp" });
     expect((await client.listAccounts({ limit: 1 })).items).toMatchObject([{ name }]);
     await expect(client.listTemplates(name)).rejects.toThrow("businessAccountId");
+    expect(await client.getReplyRules(name, "15555550101")).toMatchObject({ window: { isOpen: false } });
     await client.deleteAccount(name);
     expect(await client.checkAccount("sandbox")).toEqual({ findings: [] });
     const to = { account: "sandbox", to: name };

@@ -19,16 +19,25 @@ import {
   renewSubscription,
   upload,
 } from "../graph.ts";
+import { textRuleOf } from "../text.ts";
 import { type Platform, readMessengerEntry } from "./events.ts";
-import { messengerParts, type Part } from "./parts.ts";
+import { FILES, messengerParts, type Part } from "./parts.ts";
 
 // Connectors for Messenger and Instagram, which share the Send API.
+
+type SendSettings = GraphSettings & { readonly humanAgent?: boolean };
 
 interface Sender {
   readonly platform: Platform;
   readonly id: string;
-  readonly settings: GraphSettings;
+  readonly settings: SendSettings;
 }
+
+const DAY_MS = 86_400_000;
+const HUMAN_AGENT = { messaging_type: "MESSAGE_TAG", tag: "HUMAN_AGENT" };
+const humanAgent = Type.Optional(
+  Type.Boolean({ description: "Agents can reply for 7 days. Meta must have approved the app for Human Agent." }),
+);
 
 const SHARED_FIELDS = ["messages", "messaging_postbacks", "message_reactions"];
 const INSTAGRAM_FIELDS = [...SHARED_FIELDS, "messaging_seen", "messaging_referral", "message_edit"];
@@ -77,25 +86,45 @@ function* send(message: Outgoing, sender: Sender): Exchange<Sent | Retry | Rejec
   // Every part needs a tag such as HUMAN_AGENT, but additional content must appear only once.
   const given = fieldsOf(native);
   const additions = isFields(given["message"]) || next ? { ...given, message: part.native ?? {} } : given;
-  const postWith = (quote: Fields) => post(sender, merged({ ...request, ...quote }, additions), next !== undefined);
-  if (mid === undefined || message.part > 0) return yield* postWith({});
-  const sent = yield* postWith({ reply_to: { mid } });
-  // Meta documents quotes only for Instagram accounts that are linked to a Page.
-  return sender.platform === "Instagram" && mayBeAboutQuote(sent) ? yield* postWith({}) : sent;
+  function* postQuoting(tag: Fields): Exchange<Sent | Retry | Rejected> {
+    const postWith = (quote: Fields) =>
+      post(sender, { ...merged({ ...request, ...quote }, additions), ...tag }, next !== undefined);
+    if (mid === undefined || message.part > 0) return yield* postWith({});
+    const sent = yield* postWith({ reply_to: { mid } });
+    // Meta documents quotes only for Instagram accounts that are linked to a Page.
+    return sender.platform === "Instagram" && isAboutFeature(sent) ? yield* postWith({}) : sent;
+  }
+  const plain = yield* postQuoting({});
+  // Only Meta knows every action that opens the standard window, so its response decides whether the tag is needed.
+  const mayTag = sender.settings.humanAgent === true && message.isByAgent === true && !("tag" in given);
+  if (!mayTag || plain.result !== "rejected" || plain.reason !== "window_closed") return plain;
+  const tagged = yield* postQuoting(HUMAN_AGENT);
+  if (tagged.result === "sent" || !isAboutFeature(tagged)) return tagged;
+  // A missing approval must not pause the account, whose other messages need none.
+  const cause = `The window has closed, and Meta rejects the tag HUMAN_AGENT with error ${tagged.code}`;
+  return { ...plain, detail: `${cause}. Check that it has approved the app for Human Agent` };
 }
 
-function mayBeAboutQuote(response: Sent | Retry | Rejected): boolean {
+/** Returns whether an error may only mean that the account cannot use an optional field of the request. */
+function isAboutFeature(response: Sent | Retry | Rejected): boolean {
   if (response.result === "rejected") return response.reason === "content" || response.isUnknown === true;
   return response.result === "retry" && response.cause === "attention" && !isInvalidToken(response.code);
 }
 
-function sendApi<Settings extends GraphSettings>(platform: Platform, idOf: (settings: Settings) => string) {
+function sendApi<Settings extends SendSettings>(platform: Platform, idOf: (settings: Settings) => string) {
   return {
     name: platform.toLowerCase(),
     ignoresMetadata: true,
     limits: { perSecond: 300, perSecondInConversation: 300, burstInConversation: 300 },
     typingMs: 20_000,
-    replyWindowMs: 86_400_000,
+    replyWindowMs: DAY_MS,
+    closedWindowAdvice:
+      "Wait until the person writes again. With the account's setting humanAgent, agents can reply for 7 days.",
+    replyRules: (_address, { settings }) => ({
+      text: textRuleOf(platform),
+      files: FILES[platform],
+      agentWindowMs: settings.humanAgent === true ? 7 * DAY_MS : undefined,
+    }),
     ...graphMethods,
     limitsFor: ({ files = [] }) =>
       files.some((file) => /^(audio|video)$/.test(describeFile(file).kind)) ? { perSecond: 10 } : {},
@@ -120,12 +149,15 @@ function sendApi<Settings extends GraphSettings>(platform: Platform, idOf: (sett
   } satisfies Omit<Connector<Settings>, "settings">;
 }
 
-type MessengerSettings = GraphSettings & { readonly pageId: string };
+type MessengerSettings = SendSettings & { readonly pageId: string };
 
 /** Connects a Facebook Page through Messenger. */
 export const messenger: Connector<MessengerSettings> = {
   ...sendApi("Messenger", ({ pageId }: MessengerSettings) => pageId),
-  settings: Type.Object({ pageId: graphId("The id of the Page."), ...graphSettings("graph.facebook.com") }, CLOSED),
+  settings: Type.Object(
+    { pageId: graphId("The id of the Page."), ...graphSettings("graph.facebook.com"), humanAgent },
+    CLOSED,
+  ),
 
   // oxlint-disable-next-line require-yield -- The link is signed, so it needs neither a lookup nor the token.
   *download(url) {
@@ -138,7 +170,7 @@ export const messenger: Connector<MessengerSettings> = {
   },
 };
 
-type InstagramSettings = GraphSettings & { readonly userId: string };
+type InstagramSettings = SendSettings & { readonly userId: string };
 
 const RENEWAL_RETRY_MS = 3_600_000;
 
@@ -165,7 +197,7 @@ function* renewToken(settings: GraphSettings): Exchange<Omit<Checked<GraphSettin
 export const instagram: Connector<InstagramSettings> = {
   ...sendApi("Instagram", ({ userId }: InstagramSettings) => userId),
   settings: Type.Object(
-    { userId: graphId("The id of the professional account."), ...graphSettings("graph.instagram.com") },
+    { userId: graphId("The id of the professional account."), ...graphSettings("graph.instagram.com"), humanAgent },
     CLOSED,
   ),
 

@@ -1,5 +1,5 @@
 import { invalidArgument } from "../../../../common/errors.ts";
-import type { MessageFile } from "../../../history/model/schema.ts";
+import type { FileRule, MessageFile } from "../../../history/model/schema.ts";
 import type { Draft } from "../../connector.ts";
 import {
   characters,
@@ -11,10 +11,11 @@ import {
   locationText,
   MB,
 } from "../../content.ts";
+import { fileRuleOf } from "../../file-rules.ts";
 import { type Choice, isLabel, linkLines, linksOf } from "../../text/links.ts";
 import { valueAt } from "../fields.ts";
 import { checkDraft, checkFile } from "../graph.ts";
-import { textLimitOf, textsOf } from "../text.ts";
+import { textRuleOf, textsOf } from "../text.ts";
 import type { Platform } from "./events.ts";
 
 /** One request of a message. */
@@ -29,28 +30,30 @@ const LABEL_CHARACTERS = 20;
 /** The limits of a button template. */
 const TEMPLATE = { buttons: 3, characters: 640 };
 
-/** The formats of each type of attachment. The first match counts. */
-const FORMATS: Record<Platform, Record<string, RegExp>> = {
-  Messenger: { image: /^image\/(jpeg|png|gif)$/, audio: /^audio\//, video: /^video\//, file: /./ },
-  Instagram: {
-    image: /^image\/(jpeg|png|gif)$/,
-    audio: /^audio\/(aac|mp4|wav)$/,
-    video: /^video\/(mp4|ogg|avi|x-msvideo|quicktime|webm)$/,
-    file: /^application\/pdf$/,
-  },
+const IMAGE: FileRule = { kind: "image", types: ["image/jpeg", "image/png", "image/gif"], bytes: 8 * MB };
+const upTo25 = (kind: FileRule["kind"], ...types: string[]): FileRule => ({ kind, types, bytes: 25 * MB });
+export const FILES: Record<Platform, FileRule[]> = {
+  Messenger: [IMAGE, upTo25("audio", "audio/*"), upTo25("video", "video/*"), upTo25("document", "*/*")],
+  Instagram: [
+    IMAGE,
+    upTo25("audio", "audio/aac", "audio/mp4", "audio/wav"),
+    upTo25("video", "video/mp4", "video/ogg", "video/avi", "video/x-msvideo", "video/quicktime", "video/webm"),
+    upTo25("document", "application/pdf"),
+  ],
 };
 
 function filePart(file: MessageFile, platform: Platform): Part {
   const described = describeFile(file);
   // Messenger takes any type as a file, with a higher limit than that of an image.
   const format = platform === "Instagram" ? described.format : described.type;
-  const [type] = Object.entries(FORMATS[platform]).find(([, formats]) => formats.test(format)) ?? [];
-  if (type === undefined)
+  const rule = fileRuleOf(FILES[platform], format);
+  if (rule === undefined)
     throw invalidArgument(
       `${platform} does not accept ${JSON.stringify(described.name)}, which is ${described.type}. ` +
         "Send JPEG, PNG, GIF, AAC, M4A, WAV, MP4, OGG video, AVI, MOV, WebM or PDF, and give the file's type",
     );
-  checkFile(platform, file, type, (type === "image" ? 8 : 25) * MB);
+  const type = rule.kind === "document" ? "file" : rule.kind;
+  checkFile(platform, file, type, rule.bytes);
   return { attachment: { type, file } };
 }
 
@@ -78,8 +81,8 @@ function templateOf(text: string, choices: readonly Choice[]): Fields {
 function undividedText(draft: Draft, platform: Platform, below: string): string {
   const [text = ""] = textsOf(draft, platform, { below });
   const what = draft.location ? "The text with the location's link" : draft.format ? "The formatted text" : "text";
-  if (platform === "Instagram") checkLimit(platform, what, Buffer.byteLength(text), textLimitOf(platform), "bytes");
-  else checkLimit(platform, what, characters(text), textLimitOf(platform));
+  const { limit, unit } = textRuleOf(platform);
+  checkLimit(platform, what, unit === "bytes" ? Buffer.byteLength(text) : characters(text), limit, unit);
   return text;
 }
 

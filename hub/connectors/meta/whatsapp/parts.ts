@@ -1,10 +1,11 @@
 import { invalidArgument } from "../../../../common/errors.ts";
-import type { MessageFile } from "../../../history/model/schema.ts";
-import type { Draft } from "../../connector.ts";
+import type { FileRule, MessageFile } from "../../../history/model/schema.ts";
+import type { ChannelRules, Draft } from "../../connector.ts";
 import { characters, checkLimit, describeFile, type Fields, fieldsOf, isFields, MB, present } from "../../content.ts";
+import { fileRuleOf } from "../../file-rules.ts";
 import { type Choice, isLabel, type LinkChoice, linkLines, linksOf } from "../../text/links.ts";
 import { checkDraft, checkFile, visibleText } from "../graph.ts";
-import { textLimitOf, textsOf } from "../text.ts";
+import { textRuleOf, textsOf } from "../text.ts";
 import { isGroup } from "./address.ts";
 import { componentsOf } from "./template.ts";
 
@@ -17,13 +18,15 @@ export interface Part {
 }
 
 const CAPTION_CHARACTERS = 1024;
-const DOCUMENT = { kind: "document", megabytes: 100 };
 /** Every other format, such as GIF or HEIC, is sent as a document. */
-const MEDIA = [
-  { kind: "image", megabytes: 5, types: /^image\/(jpeg|png)$/ },
-  { kind: "audio", megabytes: 16, types: /^audio\/(aac|amr|mpeg|mp4|ogg)$/ },
-  { kind: "video", megabytes: 16, types: /^video\/(mp4|3gpp)$/ },
+const DOCUMENT: FileRule = { kind: "document", types: ["*/*"], bytes: 100 * MB };
+const FILES: FileRule[] = [
+  { kind: "image", types: ["image/jpeg", "image/png"], bytes: 5 * MB },
+  { kind: "audio", types: ["audio/aac", "audio/amr", "audio/mpeg", "audio/mp4", "audio/ogg"], bytes: 16 * MB },
+  { kind: "video", types: ["video/mp4", "video/3gpp"], bytes: 16 * MB },
+  DOCUMENT,
 ];
+export const WHATSAPP_RULES: ChannelRules = { text: textRuleOf("WhatsApp"), caption: CAPTION_CHARACTERS, files: FILES };
 const BUTTONS = { most: 3, label: 20, id: 256 };
 const LIST = { most: 10, label: 24, id: 200 };
 
@@ -31,13 +34,13 @@ const LIST = { most: 10, label: 24, id: 200 };
 const DOCUMENT_TYPES =
   /^(application\/(pdf|msword|vnd\.ms-(excel|powerpoint)|vnd\.openxmlformats-officedocument\.\w+ml\.(document|sheet|presentation))|image\/webp)$/;
 
-export function mediaOf(file: MessageFile): typeof DOCUMENT {
+export function mediaOf(file: MessageFile): FileRule {
   const { type, format } = describeFile(file);
   // WhatsApp plays Ogg only with Opus.
   if (format === "audio/ogg" && /codecs="?(?!opus)\w/i.test(file.type ?? "")) return DOCUMENT;
-  const media = MEDIA.find(({ types }) => types.test(format)) ?? DOCUMENT;
+  const media = fileRuleOf(FILES, format) ?? DOCUMENT;
   // The hub can correct the media type of an upload. For a link, Meta uses the type that the linked server reports.
-  const canCorrect = file.id !== undefined && (file.bytes ?? 0) <= media.megabytes * MB;
+  const canCorrect = file.id !== undefined && (file.bytes ?? 0) <= media.bytes;
   return type === format || canCorrect ? media : DOCUMENT;
 }
 
@@ -57,8 +60,8 @@ const typed = (type: string, body: Fields): Fields => ({ type, [type]: body });
 const plain = (type: string, body: Fields): Part => ({ type, content: () => typed(type, body) });
 
 function filePart(file: MessageFile, caption?: string): Part {
-  const { kind, megabytes } = mediaOf(file);
-  checkFile("WhatsApp", file, kind, megabytes * MB);
+  const { kind, bytes } = mediaOf(file);
+  checkFile("WhatsApp", file, kind, bytes);
   const filename = kind === "document" ? describeFile(file).name : undefined;
   return { type: kind, file, content: ({ media }) => typed(kind, { ...media, ...present({ caption, filename }) }) };
 }
@@ -127,7 +130,7 @@ function layoutOf(draft: Draft): Layout {
   const { choices = [], split = false } = draft;
   const links = linksOf("WhatsApp", choices);
   const hasReplies = links.length < choices.length;
-  const limit = hasReplies ? CAPTION_CHARACTERS : textLimitOf("WhatsApp");
+  const limit = hasReplies ? CAPTION_CHARACTERS : textRuleOf("WhatsApp").limit;
   const [own = ""] = split ? [] : textsOf(draft, "WhatsApp");
   if (!split) check(hasReplies ? "The text above choices" : draft.format ? "The formatted text" : "text", own, limit);
 

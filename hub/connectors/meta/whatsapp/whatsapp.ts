@@ -16,7 +16,7 @@ import {
 import { isGroup, isInternational, isUserId, whatsappAddress } from "./address.ts";
 import { readWhatsappEntry } from "./events.ts";
 import { locateMedia } from "./media.ts";
-import { whatsappParts } from "./parts.ts";
+import { WHATSAPP_RULES, whatsappParts } from "./parts.ts";
 import { send } from "./send.ts";
 import { listTemplates } from "./template-list.ts";
 
@@ -37,6 +37,8 @@ export const whatsapp: Connector<Settings> = {
   limits: { perSecond: 80, perSecondInConversation: 1 / 6, burstInConversation: 45 },
   typingMs: 25_000,
   replyWindowMs: 86_400_000,
+  closedWindowAdvice: "Send a template, or wait until the person writes again.",
+  replyRules: () => WHATSAPP_RULES,
   optsOutOfMarketing: true,
   ...graphMethods,
   idOf: ({ phoneNumberId }) => phoneNumberId,
