@@ -362,7 +362,7 @@ export class Engine implements Backend {
       partitions: ownership.partitions,
       failedPartitions: this.#people.numbers.length - partitions.filter(({ isRunning }) => isRunning).length,
       waitingPeople: retaining.length,
-      waitingMessages: sum(retaining.map(({ tail, recovered }) => recovered?.length ?? tail.rows.size)),
+      waitingMessages: sum(retaining.map(({ waitingMessages }) => waitingMessages)),
       journalBytes: sum(partitions.map(({ journalBytes }) => journalBytes)),
       cachedPeople: sum(partitions.map(({ cachedPeople }) => cachedPeople)),
       followers: this.#followers.all.size,
