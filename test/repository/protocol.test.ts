@@ -14,6 +14,8 @@ const RELEASES = Release.all().filter((release) => release.has("hub/protocol.txt
  */
 const ADDITIONS: Readonly<Record<string, Feature | { readonly isHarmlessBecause: string }>> = {
   'call "handOverTurn" at the owner of a partition': "turnHandovers",
+  'call "addNote" at the owner of a person': "notes",
+  '"export" args.hasNotes': { isHarmlessBecause: "An older owner exports no notes, as after any rollback" },
   ...Object.fromEntries(
     ["message", "messageInput", ...["echo", "edit", "message"].map((kind) => `channelEvent(kind=${kind})`)].map(
       (type) => [
