@@ -2,6 +2,7 @@ import { rmSync } from "node:fs";
 import { availableParallelism, loadavg, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { MemoryGroup } from "../../chaos/memory-group.ts";
 import { checkOut } from "../../compat/released/checkout.ts";
 import { Release } from "../../compat/released/release.ts";
 import type { ProcessOptions } from "../../hub/chaos/deployment/hub-process.ts";
@@ -22,7 +23,7 @@ import { followers, post } from "./server.ts";
 import { type Figures, SUBJECTS, type SubjectName, type Table } from "./subjects.ts";
 
 // npm run bench -- hub [--quick] [--dir=DIRECTORY] [--corpus=FILE] [--steady-seconds=SECONDS] [--people=N]
-//   [--rounds=N] [--systems=REGEXP] [--release=VERSION] [SECTION...]
+//   [--rounds=N] [--systems=REGEXP] [--release=VERSION] [--cgroup=DIRECTORY] [SECTION...]
 // ../README.md describes the method. This runs on Linux only, because it reads /proc.
 
 const { values: options, positionals } = parseArgs({
@@ -36,6 +37,8 @@ const { values: options, positionals } = parseArgs({
     people: { type: "string" },
     /** Runs the campaigns against a release, such as 0.4.0, instead of this checkout. */
     release: { type: "string" },
+    /** Runs the campaigns' hub in a new memory cgroup of 512 MiB below this one. */
+    cgroup: { type: "string" },
     /** How often each column of a comparison is measured. The table has the medians, and the range of each rate. */
     rounds: { type: "string", default: "1" },
     /** Measures only the columns of a comparison whose title matches this regular expression, such as BullMQ. */
@@ -223,13 +226,15 @@ async function inDirectory<Result>(measure: (directory: string) => Promise<Resul
   }
 }
 
-function withCampaignHub<Result>(
+async function withCampaignHub<Result>(
   measure: (directory: string, hub: ProcessOptions) => Promise<Result>,
 ): Promise<Result> {
   const command = options.release && join(checkOut(new Release(options.release)), "node/cli/concord.js");
   // The image and the archive set this variable too.
   const env = { MALLOC_ARENA_MAX: process.env["MALLOC_ARENA_MAX"] ?? "2" };
-  return inDirectory((directory) => measure(directory, { command, env }));
+  const { cgroup } = options;
+  using group = cgroup === undefined ? undefined : new MemoryGroup(join(cgroup, `concord-hub-${process.pid}`), 2 ** 29);
+  return await inDirectory((directory) => measure(directory, { command, env, group }));
 }
 
 /** Runs jobs sequentially on the same data. */

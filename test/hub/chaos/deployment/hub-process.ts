@@ -4,6 +4,7 @@ import { closeSync, openSync, readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { devNull } from "node:os";
 import { join } from "node:path";
+import type { MemoryGroup } from "../../../chaos/memory-group.ts";
 import { Child, EXECUTABLE } from "../../../support/child.ts";
 import { freePort } from "../../../support/free-port.ts";
 import { until } from "../../../support/wait.ts";
@@ -18,12 +19,14 @@ export interface ProcessOptions {
   readonly env?: Readonly<Record<string, string>> | undefined;
   /** The executable, if it is not that of this checkout. */
   readonly command?: string | undefined;
+  /** The cgroup that limits the memory of the process. */
+  readonly group?: MemoryGroup | undefined;
 }
 
 /** Starts Node.js with these arguments. */
-export function startLogged(args: readonly string[], { log = devNull, env }: ProcessOptions): Child {
+export function startLogged(args: readonly string[], { log = devNull, env, group }: ProcessOptions): Child {
   const output = openSync(log, "a");
-  const child = Child.node(args, { stdio: ["ignore", output, output], env: { ...process.env, ...env } });
+  const child = (group ?? Child).node(args, { stdio: ["ignore", output, output], env: { ...process.env, ...env } });
   closeSync(output);
   return child;
 }
