@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { build, type Plugin } from "vite";
 import { licenceTexts, packageFolders } from "./licences.ts";
-import { buildWidget } from "./widget.ts";
+import { buildWidget, MARKDOWN_ALIASES } from "./widget.ts";
 
 // Builds the store's and the hub's console, each as one flat folder with a compressed copy of each file.
 
@@ -46,6 +46,7 @@ async function buildPages(source: string, outDir: string): Promise<string[]> {
     logLevel: "warn",
     plugins: [licences(modules)],
     oxc: { jsx: { development: false } },
+    resolve: { alias: MARKDOWN_ALIASES },
     build: {
       outDir,
       emptyOutDir: true,
