@@ -36,6 +36,7 @@ export type {
   Identity,
   NewNote,
   Note,
+  Permissions,
   PersonToken,
   Session,
   SignInRequest,

@@ -14,9 +14,11 @@ import {
 } from "../history/client/remote.ts";
 import type { Transcripts } from "../history/client/session.ts";
 import type {
+  Identity,
   NewNote,
   Note,
-  Identity,
+  Permissions,
+  PermissionsOptions,
   PersonToken,
   Session,
   SignInRequest,
@@ -183,6 +185,11 @@ export class Hub extends HistoryMethods {
   /** Describes the caller's token. */
   me(options?: CallOptions): Promise<Identity> {
     return this.#get("/v1/me", {}, {}, options);
+  }
+
+  /** Tells what a user's token may do, also with one person and one account. */
+  getPermissions(query: PermissionsOptions = {}, options?: CallOptions): Promise<Permissions> {
+    return this.#get("/v1/me/permissions", {}, query, options);
   }
 
   /** Sets the name with which the caller signs their replies in the console. */

@@ -1,6 +1,7 @@
 import { ConcordError } from "../../../common/errors.ts";
-import { Identity, IdentityPatch } from "../../history/model/access-schema.ts";
+import { Identity, IdentityPatch, Permissions, PermissionsOptions } from "../../history/model/access-schema.ts";
 import { checked } from "../../history/model/input.ts";
+import { accountKey, ADMIN_KEY, AGENT_KEY, personKey } from "../access/caller.ts";
 import { type Call, json, type Route, route } from "../route.ts";
 
 async function identityOf({ access, admission, delivery }: Omit<Call, "query" | "names">): Promise<Identity> {
@@ -20,6 +21,31 @@ export const IDENTITY_ROUTES: readonly Route[] = [
     summary: "Describes the caller's token",
     response: json(Identity),
     handle: identityOf,
+  }),
+  route({
+    id: "getPermissions",
+    method: "GET",
+    path: "/v1/me/permissions",
+    permission: "any",
+    priority: "read",
+    summary: "Tells what a user's token may do",
+    query: PermissionsOptions,
+    response: json(Permissions),
+    handle({ admission: { caller }, delivery, query }): Permissions {
+      if (caller.person !== undefined)
+        throw new ConcordError("CONCORD_PERMISSION_DENIED", "A person's token has only verbs. Use GET /v1/me");
+      const { person, account } = checked("query", PermissionsOptions, query);
+      const accounts = account === undefined ? delivery.accounts.all().map(({ name }) => name) : [account];
+      return {
+        write: person !== undefined && caller.may("write", personKey(person)),
+        delete: person !== undefined && caller.may("delete", personKey(person)),
+        send: accounts.some((name) => caller.may("write", accountKey(name))),
+        readAll: caller.readsAll === true,
+        agent: caller.may("read", AGENT_KEY),
+        readAdmin: caller.may("read", ADMIN_KEY),
+        writeAdmin: caller.may("write", ADMIN_KEY),
+      };
+    },
   }),
   route({
     id: "updateMe",

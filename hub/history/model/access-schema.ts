@@ -66,6 +66,27 @@ export const Identity = Type.Object({
 });
 export type Identity = Static<typeof Identity>;
 
+export const PermissionsOptions = Type.Object(
+  {
+    person: optional(name("The exact name of the person whom `write` and `delete` refer to.")),
+    account: optional(name("The account that `send` refers to. The default is any account.")),
+  },
+  CLOSED,
+);
+export type PermissionsOptions = Static<typeof PermissionsOptions>;
+
+/** Lets a user interface offer only what its user may do. */
+export const Permissions = Type.Object({
+  write: Type.Boolean({ description: "May change the person and their messages." }),
+  delete: Type.Boolean({ description: "May delete the person's messages." }),
+  send: Type.Boolean({ description: "May send through the account." }),
+  readAll: Type.Boolean({ description: "May read all people." }),
+  agent: Type.Boolean({ description: "Has the permission of agents." }),
+  readAdmin: Type.Boolean({ description: "May read accounts, endpoints and the status." }),
+  writeAdmin: Type.Boolean({ description: "May change accounts and endpoints." }),
+});
+export type Permissions = Static<typeof Permissions>;
+
 export const IdentityPatch = Type.Object(
   { displayName: Type.String({ maxLength: 200, description: "An empty name restores the user's own." }) },
   CLOSED,

@@ -17,8 +17,8 @@ const REQUIRED: Record<string, string[]> = {
   cancel: ["cancel"],
   seeAccount: ["getCampaign", "listCampaignFailures", "listTemplates"],
   controlCampaign: ["pauseCampaign", "resumeCampaign", "cancelCampaign", "retryCampaign"],
-  usersToken: ["listCampaigns", "updateMe"],
   send: ["send", "checkMessages", "getReplyRules", "typing", "receiveHook"],
+  usersToken: ["listCampaigns", "updateMe", "getPermissions"],
   admin: ["status", "pseudonym", "getAccount", "listAccounts", "listFailedMessages", "getEndpoint"],
   seeBots: ["listEndpoints", "listFailed"],
   operate: [

@@ -113,6 +113,7 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     expect(await client.metrics()).toContain("# TYPE");
     expect(await client.openapi()).toMatchObject({ openapi: "3.1.0" });
     expect(await client.me()).toEqual(client.identity);
+    expect(await client.getPermissions({ person: name })).toMatchObject({ write: true, send: true, writeAdmin: true });
     expect(await client.updateMe({ displayName: "" })).toEqual(client.identity);
     expect(await client.signIn(await hub.agent(name))).toHaveProperty("token");
     await client.signOut();

@@ -289,13 +289,13 @@ export const HUB: readonly Module[] = [
     purpose: "The web console, which runs in browsers and uses only the public API.",
     imports: [
       "common/console/",
+      "hub/api/about.ts",
       "hub/client/chat-messages.ts",
       "hub/connectors/file-rules.ts",
       "hub/message-text/",
       ...history("client/describe.ts", "model/author.ts"),
     ],
     types: [
-      "hub/api/about.ts",
       ...history("model/schema.ts", "model/access-schema.ts"),
       ...delivery("schema.ts", "campaign-schema.ts"),
     ],
