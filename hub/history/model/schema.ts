@@ -11,7 +11,7 @@ export * from "./channel-schema.ts";
 export * from "./event-schema.ts";
 export * from "./partial-schema.ts";
 export * from "./schema-fields.ts";
-export * from "./sql-schema.ts";
+export * from "./query-schema.ts";
 
 const Metadata = Type.Record(Type.String(), Type.Unknown(), {
   description: "Your own fields, up to 1 KiB. They are not encrypted, so do not put personal data here.",
