@@ -20,7 +20,7 @@ export const toAscii = (given: string): string =>
     : given
         .replace(/\p{Cf}/gu, "")
         .replace(/[！-～]/g, (wide) => wide.normalize("NFKC"))
-        .replace(/\p{Nd}/gu, asciiDigit)
+        .replace(/[^\P{Nd}0-9]/gu, asciiDigit)
         .trim();
 
 /** Removes separators, and the "(0)" in "+44 (0)20 …", which is not dialed after a country code. */

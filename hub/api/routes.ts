@@ -18,6 +18,7 @@ import { openApiDocument } from "./openapi.ts";
 import { readInteger } from "./parameters.ts";
 import { CAMPAIGN_ROUTES } from "./outgoing/campaign-routes.ts";
 import { CANCEL_ROUTES } from "./outgoing/cancel-routes.ts";
+import { SAVED_REPLY_ROUTES } from "./outgoing/saved-reply-routes.ts";
 import { TEMPLATE_ROUTES } from "./outgoing/template-routes.ts";
 import { IDENTITY_ROUTES } from "./people/identity-routes.ts";
 import { DIRECTORY_ROUTES } from "./people/directory-routes.ts";
@@ -57,6 +58,7 @@ export const ROUTES: readonly Route[] = [
   ...CANCEL_ROUTES,
   ...CAMPAIGN_ROUTES,
   ...TEMPLATE_ROUTES,
+  ...SAVED_REPLY_ROUTES,
   ...HOOK_ROUTES,
   ...DIRECTORY_ROUTES,
   ...LINK_ROUTES,

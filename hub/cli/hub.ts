@@ -3,7 +3,6 @@ import { examples } from "../../node/cli/output.ts";
 import type { CommandGroup, Registration } from "../../node/cli/program.ts";
 import { type ErrorCode, usageError } from "../../common/errors.ts";
 import { HUB_DESCRIPTION } from "../../node/main.ts";
-import { registerAgents } from "./agents.ts";
 import { registerCancel } from "./cancel.ts";
 import { registerBackups } from "./backup.ts";
 import { registerCampaigns } from "./campaigns.ts";
@@ -15,6 +14,8 @@ import { applyVariables, warnOfUnknownVariables } from "./options.ts";
 import { registerPeople } from "./people.ts";
 import { registerRegistries } from "./registries.ts";
 import { addServerOptions, serve, type ServerFlags } from "./serve.ts";
+import { registerAgents } from "./users/agents.ts";
+import { registerSites } from "./users/sites.ts";
 
 const VARIABLES_HELP = "\nEach flag is also an environment variable: --data-dir is CONCORD_HUB_DATA_DIR.";
 
@@ -27,6 +28,7 @@ const registerHub: Registration = (program, io, setStatus) => {
   registerCancel(hub, io);
   registerPeople(hub, io);
   registerAgents(hub, io);
+  registerSites(hub, io);
   registerCampaigns(hub, io);
   registerCommands(hub, io);
   registerBackups(hub, io);

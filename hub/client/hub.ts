@@ -59,6 +59,7 @@ const NOTES = `${PERSON}/notes`;
 const ACCOUNT = "/v1/accounts/{name}";
 const CAMPAIGN = "/v1/campaigns/{name}";
 const ENDPOINT = "/v1/endpoints/{name}";
+const SAVED_REPLY = "/v1/saved-replies/{name}";
 /** The longest `waitMs` that a hub accepts. */
 const NEXT_WAIT_MS_MAX = 50_000;
 
@@ -180,6 +181,26 @@ export class Hub extends HistoryMethods {
     options?: CallOptions & Pick<schema.ExportOptions, "partial">,
   ): Promise<schema.ExportPage> {
     return this.#call("POST", "/v1/export", {}, { people, partial: options?.partial }, "read", options);
+  }
+
+  /** Returns the people whose messages contain all words of `search`. Pass its `cursor` to the next call to go on. */
+  searchMessages(request: schema.MessageSearch, options?: CallOptions): Promise<schema.SearchResult> {
+    return this.#get("/v1/search", {}, request, options);
+  }
+
+  /** Returns all replies that the staff have saved, ordered by name. */
+  listSavedReplies(options?: CallOptions): Promise<delivery.SavedReplies> {
+    return this.#get("/v1/saved-replies", {}, {}, options);
+  }
+
+  /** Creates or replaces a saved reply. */
+  putSavedReply(name: string, request: Omit<delivery.SavedReply, "name">): Promise<delivery.SavedReply> {
+    return this.#call("PUT", SAVED_REPLY, { name }, request, "repeatable");
+  }
+
+  /** Removes a saved reply, if it exists. */
+  deleteSavedReply(name: string): Promise<void> {
+    return this.#call("DELETE", SAVED_REPLY, { name }, undefined, "repeatable");
   }
 
   /** Describes the caller's token. */

@@ -58,6 +58,7 @@ const GATES = {
   turnHandovers: { since: "0.5.0", subject: "A handover with only a lease" },
   notes: { since: "0.5.0", subject: "A note" },
   humanAgent: { since: "0.5.0" },
+  messageSearch: { since: "0.5.0", subject: "Searching in messages" },
   // The hub works without these during an upgrade.
   parkedMessages: { since: "0.3.0" },
   trackedAttempts: { since: "0.3.0" },

@@ -1,4 +1,5 @@
 import type { Context } from "./context.ts";
+import { SavedReplies } from "./saved-replies.ts";
 
 // Keeps the hub's own records about the users who work in the console (ADR 63).
 
@@ -9,12 +10,14 @@ const NAMES = "agent-names/";
 const LAST_SESSION_MS = 10_000;
 
 export class Agents {
+  readonly savedReplies: SavedReplies;
   readonly #context: Context;
   /** When this hub first saw each removal, by its revision. */
   readonly #seenMs = new Map<number, number>();
 
   constructor(context: Context) {
     this.#context = context;
+    this.savedReplies = new SavedReplies(context);
   }
 
   async nameOf(user: string): Promise<string | undefined> {

@@ -188,3 +188,13 @@ export type RetryReport = Static<typeof RetryReport>;
 
 export const FailedOptions = Type.Object({ ...PageOptions.properties, partial: optional(PARTIAL) }, CLOSED);
 export type FailedOptions = PageOptions & { partial?: boolean | undefined };
+
+export const SavedReplyRequest = Type.Object(
+  { text: Type.String({ minLength: 1, maxLength: 4096, description: "The text that an agent inserts into a reply." }) },
+  CLOSED,
+);
+export const SavedReply = Type.Object({ name: name("Up to 64 characters."), ...SavedReplyRequest.properties });
+export type SavedReply = Static<typeof SavedReply>;
+
+export const SavedReplies = Type.Object({ items: Type.Array(SavedReply) });
+export type SavedReplies = Static<typeof SavedReplies>;

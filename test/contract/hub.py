@@ -91,7 +91,7 @@ SEEDS = {
 
 MESSAGE = {"text": "Hello", "files": [{"url": MOCK_URL}]}
 RECIPIENT = {"account": "sandbox", "to": "ann"}
-QUERIES = {"upload": {"name": "map.png"}}
+QUERIES = {"upload": {"name": "map.png"}, "searchMessages": {"search": "hello"}}
 BODIES = {
     "append": MESSAGE,
     "send": {**RECIPIENT, **MESSAGE},
@@ -103,6 +103,7 @@ BODIES = {
     "putAccount": {"type": "sandbox"},
     "putEndpoint": {"url": MOCK_URL},
     "addNote": {"text": "Prefers calls"},
+    "putSavedReply": {"text": "Thanks"},
     "updatePerson": {"handledBy": "human"},
     "reply": {"lease": "lease", **MESSAGE},
 }
@@ -164,6 +165,11 @@ def seed(case: Case) -> None:
         hooks.pin(body, "sql", BODIES[operation]["sql"])
         hooks.pin(body, "since", "2020-01-01")
         hooks.pin(body, "until", "2100-01-01")
+    elif operation == "searchMessages":
+        hooks.pin(case.query, "since", "2020-01-01")
+        hooks.pin(case.query, "until", "2100-01-01")
+    elif operation in ("putSavedReply", "deleteSavedReply"):
+        hooks.set_names(case, {"name": "thanks"})
     elif operation in ("link", "unlink"):
         other = new_name()
         call("POST", f"/v1/people/{other}/messages", json={"text": "Hello"})

@@ -14,6 +14,8 @@ const RELEASES = Release.all().filter((release) => release.has("hub/protocol.txt
  */
 const ADDITIONS: Readonly<Record<string, Feature | { readonly isHarmlessBecause: string }>> = {
   'call "handOverTurn" at the owner of a partition': "turnHandovers",
+  'call "searchCandidates" at the owner of a partition': "messageSearch",
+  '"readPeople" args.selection.search': "messageSearch",
   'call "addNote" at the owner of a person': "notes",
   '"export" args.hasNotes': { isHarmlessBecause: "An older owner exports no notes, as after any rollback" },
   ...Object.fromEntries(

@@ -1,9 +1,16 @@
 import { ConcordError } from "../../../common/errors.ts";
 import { isoTime } from "../../../common/text/iso-time.ts";
 import type { Delivery } from "../../delivery/delivery.ts";
-import { partialPageOf, PeopleOptions, PersonInfo, PersonPatch } from "../../history/model/schema.ts";
+import {
+  MessageSearch,
+  partialPageOf,
+  PeopleOptions,
+  PersonInfo,
+  PersonPatch,
+  SearchResult,
+} from "../../history/model/schema.ts";
 import { withoutInternals } from "../../history/model/visibility.ts";
-import { type Caller, personKey } from "../access/caller.ts";
+import { type Caller, callerKey, personKey } from "../access/caller.ts";
 import { json, type Route, route, warn } from "../route.ts";
 
 /** A list waits this long for the entries that are built after an upgrade or a restore. */
@@ -22,8 +29,10 @@ function withSilence(info: PersonInfo, { turns }: Delivery): PersonInfo {
 }
 
 const mayRead = (caller: Caller, name: string): boolean => caller.may("read", personKey(name));
+const readerOf = (caller: Caller): ((name: string) => boolean) | undefined =>
+  caller.readsAll === true ? undefined : (name) => mayRead(caller, name);
 
-/** The operations that list, describe and change people. */
+/** The operations that list, search, describe and change people. */
 export const DIRECTORY_ROUTES: readonly Route[] = [
   route({
     id: "people",
@@ -37,12 +46,28 @@ export const DIRECTORY_ROUTES: readonly Route[] = [
     responseHeaders: { Warning: "Present if the list is incomplete." },
     async handle({ engine, delivery, admission: { caller }, exchange, query }) {
       const page = await engine.directory.list(query, {
-        mayRead: caller.readsAll === true ? undefined : (name) => mayRead(caller, name),
+        mayRead: readerOf(caller),
         waitMs: BUILD_WAIT_MS,
       });
       if (page.missing !== undefined)
         warn(exchange, "The list of people is incomplete. Its field missing has the causes");
       return { ...page, items: page.items.map((info) => visibleTo(caller, withSilence(info, delivery))) };
+    },
+  }),
+  route({
+    id: "searchMessages",
+    method: "GET",
+    path: "/v1/search",
+    permission: "list",
+    priority: "query",
+    summary: "Searches the messages of everybody whom the caller may read, and stops after two seconds with a cursor",
+    query: MessageSearch,
+    response: json(SearchResult),
+    async handle({ engine, delivery, admission: { caller }, exchange, query }) {
+      const searcher = { caller: callerKey(caller), signal: exchange.signal, mayRead: readerOf(caller) };
+      const result = await engine.across.searcher.search(query, searcher);
+      for (const item of result.items) item.person = visibleTo(caller, withSilence(item.person, delivery));
+      return result;
     },
   }),
   route({

@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
 import { ignore, mapInParallel, Mutex } from "../../../common/concurrency.ts";
-import { ConcordError, invalidArgument } from "../../../common/errors.ts";
+import { ConcordError } from "../../../common/errors.ts";
 import { gathered } from "../../cluster/hubs.ts";
 import type { Querying, SqlFormat } from "../model/backend.ts";
-import { checked, checkedName, utcTime } from "../model/input.ts";
+import { checked, checkedName } from "../model/input.ts";
 import { Lanes } from "../../load/lanes.ts";
 import { fitted } from "../../load/memory.ts";
 import { leaveOut, missingField, type MissingPerson, requireComplete } from "../model/partial.ts";
@@ -19,6 +19,8 @@ import { SqlRunner } from "../sql/runner.ts";
 import { PERSON_DEFAULTS } from "../sql/table.ts";
 import { Gatherer } from "./gatherer.ts";
 import { LANE } from "./pages.ts";
+import { periodOf } from "./period.ts";
+import { MessageSearcher } from "./search.ts";
 
 /** The prefix of the cache key of every SQL database that covers several people. */
 const JOINT = "joint ";
@@ -29,8 +31,9 @@ const KEEP_MS = 600_000;
 /** How long an erasure waits for other hubs to drop their tables. Their queries exclude the person either way. */
 const FORGET_MS = 2000;
 
-/** Runs SQL over the messages of several people, and reads them for the export of everything. */
+/** Runs SQL over the messages of several people, searches them, and reads them for the export of everything. */
 export class Across {
+  readonly searcher: MessageSearcher;
   readonly #people: LoadedPeople;
   readonly #gatherer: Gatherer;
   readonly #directory: PeopleDirectory;
@@ -47,6 +50,7 @@ export class Across {
   constructor(people: LoadedPeople, runner: Runner, sql: SqlRunner, directory: PeopleDirectory) {
     this.#people = people;
     this.#gatherer = new Gatherer(people, runner);
+    this.searcher = new MessageSearcher(people, this.#gatherer, directory);
     this.#directory = directory;
     this.#ofPersons = sql;
     this.#forget = people.services.hubs.atEach("forgetJoint", () => {
@@ -57,11 +61,7 @@ export class Across {
 
   async sqlAll(given: SqlAllQuery, format: SqlFormat, { signal, caller = "library" }: Querying): Promise<Uint8Array> {
     const { since, until, partial = false, ...query } = checked("query", SqlAllQuery, given);
-    const period = {
-      sinceMs: timeOf("since", since) ?? ALL_TIME.sinceMs,
-      untilMs: timeOf("until", until) ?? ALL_TIME.untilMs,
-    };
-    if (period.sinceMs > period.untilMs) throw invalidArgument("query.since is after query.until. Swap them");
+    const period = periodOf(since, until);
     this.#people.services.hubs.require("sqlAcrossPeople");
     // Whole days are loaded, so that a period such as the last week finds its table again a moment later.
     const sinceMs = DAY_MS * Math.floor(period.sinceMs / DAY_MS);
@@ -169,9 +169,4 @@ export class Across {
     await this.#callers.enter(caller, 1);
     return await this.#running.run(work).finally(() => this.#callers.leave(caller, 1));
   }
-}
-
-function timeOf(field: string, text: string | undefined): number | undefined {
-  if (text === undefined) return undefined;
-  return Date.parse(utcTime(`query.${field}`, /^[\d-]{10}$/.test(text) ? `${text}T00:00Z` : text));
 }

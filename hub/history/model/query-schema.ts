@@ -1,8 +1,8 @@
-import { type Static, Type } from "typebox";
+import { type Static, type TSchema, Type } from "typebox";
 import { MISSING, PARTIAL } from "./partial-schema.ts";
-import { CLOSED, name, optional, text } from "./schema-fields.ts";
+import { CLOSED, count, name, optional, text } from "./schema-fields.ts";
 
-// The JSON schemas of SQL queries and their results.
+// The JSON schemas of SQL queries, of searches in messages, and of their results.
 
 const SqlValue = Type.Union([Type.String(), Type.Number(), Type.Boolean(), Type.Null()]);
 
@@ -37,3 +37,42 @@ export const SqlResult = Type.Object({
   missing: optional(MISSING),
 });
 export type SqlResult = Static<typeof SqlResult>;
+
+export const MessageSearch = Type.Object(
+  {
+    search: Type.String({ maxLength: 256, description: "The words that a message must contain, in any letter case." }),
+    since: optional(text("Searches only messages from this time on: RFC 3339 with a time zone, or a date in UTC.")),
+    until: optional(text("Searches only messages before this time.")),
+    limit: optional(
+      Type.Integer({ minimum: 1, maximum: 100, description: "The number of people. The default is 20." }),
+    ),
+    cursor: optional(text("The `cursor` of the previous result.")),
+  },
+  CLOSED,
+);
+export type MessageSearch = Static<typeof MessageSearch>;
+
+/** A message that a search has found. `before`, `match` and `after` together are an excerpt in plain text. */
+export const MessageMatch = Type.Object({
+  id: name("The id of the message."),
+  conversation: name("Its conversation."),
+  position: count("Its position."),
+  time: text("When it was written, in UTC."),
+  before: text("The text before the match."),
+  match: text("The part that matches the first word."),
+  after: text("The text after the match."),
+});
+export type MessageMatch = Static<typeof MessageMatch>;
+
+/** Returns the schema of a search's result, given that of a person. */
+export const searchResultOf = <Person extends TSchema>(person: Person) =>
+  Type.Object({
+    items: Type.Array(
+      Type.Object({ person, matches: Type.Array(MessageMatch, { description: "Up to five, newest first." }) }),
+      { description: "The people with a matching message, most recently active first." },
+    ),
+    cursor: optional(text("Continues the search. It is absent when everybody has been searched.")),
+    timedOut: optional(Type.Boolean({ description: "The search has stopped at its time limit, not at `limit`." })),
+    activeSince: optional(text("With `cursor`: everybody who was active after this time has been searched.")),
+    missing: optional(MISSING),
+  });

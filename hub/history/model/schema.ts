@@ -3,6 +3,7 @@ import { ChannelChange, channelFields, Contact, Failure, Link, OrderItem, Quote 
 import { eventFields, eventOf, HandoverReason, HELD_BY, MESSAGE_EVENT_TYPES } from "./event-schema.ts";
 import { LIMITS } from "./limits.ts";
 import { MISSING, type MissingPerson, PARTIAL } from "./partial-schema.ts";
+import { searchResultOf } from "./query-schema.ts";
 import { CLOSED, count, name, optional, text } from "./schema-fields.ts";
 
 // The only description of the history's JSON. The types, the validation and the OpenAPI document are derived from it.
@@ -267,6 +268,9 @@ export const PersonInfo = Type.Object({
   last: optional(Message),
 });
 export type PersonInfo = Static<typeof PersonInfo>;
+
+export const SearchResult = searchResultOf(PersonInfo);
+export type SearchResult = Static<typeof SearchResult>;
 
 export const PeopleOptions = Type.Object(
   {

@@ -85,6 +85,13 @@ export function encodePayload(entries: readonly Entry[]): Buffer {
   return bytes;
 }
 
+/** Returns all values of a payload as one text, separated by spaces. */
+export function wholeText({ frame, bytes: size }: CompressedPayload): string {
+  const bytes = decompress(frame, size);
+  for (let at = 0; at < size; at += 1) if ((bytes[at] ?? 0) >= ABSENT) bytes[at] = 0x20;
+  return bytes.toString();
+}
+
 /** A template's fixed text, cut at its placeholders. */
 interface Template {
   readonly parts: readonly { readonly before: string; readonly name: string; readonly field: Field }[];

@@ -22,6 +22,8 @@ export const ALL_TIME: Period = { sinceMs: Date.parse("0000-01-01"), untilMs: Da
 export interface Selection extends Period {
   /** The default is the whole message. */
   readonly fields?: readonly string[] | undefined;
+  /** Selects the newest matches of this search instead of messages. See `matches.ts`. */
+  readonly search?: string | undefined;
 }
 
 /** A person's history from a position on. Without one, it starts at the beginning. */
@@ -71,53 +73,69 @@ export async function select({ stretches, selection }: Select): Promise<Selected
         break;
       }
       try {
-        const bytes = typeof file.content === "string" ? readFileSync(file.content) : Buffer.from(file.content);
-        lines += await linesOf(new ParquetFile(bytes, file.name, stretch.key), stretch, selection);
+        const opened = openFile(file, stretch);
+        for (const block of blocksTouching(opened.metadata, selection))
+          lines += await linesOf(opened, block, stretch, selection);
       } catch (error) {
-        if (ConcordError.is(error) && error.code === "CONCORD_DATA_NEWER") throw error;
-        return { lines, rest, damaged: { name, file: file.name, cause: (error as Error).message } };
+        return damageOf(name, file.name, error);
       }
     }
-    for (const [position, json] of stretch.tail)
-      if (json !== "" && position >= first && position < next) lines += `${json}\n`;
+    for (const json of tailOf({ ...stretch, next })) lines += `${json}\n`;
     if (next < Infinity) rest.push({ name, position: next });
   }
   return { lines, rest };
 }
 
+export const openFile = ({ name, content }: Stretch["files"][number], { key }: Stretch): ParquetFile =>
+  new ParquetFile(typeof content === "string" ? readFileSync(content) : Buffer.from(content), name, key);
+
+/** Returns the result for a file that cannot be decoded. */
+export function damageOf(name: string, file: string, error: unknown): Selected {
+  if (ConcordError.is(error) && error.code === "CONCORD_DATA_NEWER") throw error;
+  return { lines: "", rest: [], damaged: { name, file, cause: (error as Error).message } };
+}
+
+/** Returns the JSON of the live messages of a stretch that are newer than its files. */
+export const tailOf = ({ tail, first, next }: Stretch): string[] =>
+  [...tail].flatMap(([position, json]) => (json !== "" && position >= first && position < next ? json : []));
+
 /** Tells from the statistics of a file which of its blocks may have messages in a period. */
-function blocksTouching({ row_groups: groups }: FileMetaData, { sinceMs, untilMs }: Period): number[] {
+export function blocksTouching({ row_groups: groups }: FileMetaData, { sinceMs, untilMs }: Period): number[] {
   return groups.flatMap(({ columns }, number) => {
     const times = columns.find(({ meta_data: chunk }) => chunk?.path_in_schema[0] === "time")?.meta_data?.statistics;
     return Number(times?.max_value) < sinceMs || Number(times?.min_value) >= untilMs ? [] : number;
   });
 }
 
-async function linesOf(file: ParquetFile, { name, first, tail }: Stretch, selection: Selection): Promise<string> {
+/** Returns the lines of one block. */
+export async function linesOf(
+  file: ParquetFile,
+  number: number,
+  { name, first, tail }: Stretch,
+  selection: Selection,
+): Promise<string> {
   const { sinceMs, untilMs, fields } = selection;
   const isCurrent = (position: number): boolean => position >= first && !tail.has(position);
   let lines = "";
-  for (const number of blocksTouching(file.metadata, selection)) {
-    if (!file.hasPayloads) {
-      for (const row of await file.block(number)) if (isLive(row) && isCurrent(row.position)) lines += `${row.json}\n`;
-      continue;
-    }
-    const needsPayload = fields?.some((field) => !TEMPLATE_COLUMNS.includes(field)) ?? true;
-    const { group, payload: compressed } = await file.stored(number, needsPayload);
-    const columns = readColumns(group, ["position", "status", "time", ...(fields ?? TEMPLATE_COLUMNS)]);
-    const payload = compressed && new Payload(compressed);
-    const fieldAt = (field: string, row: number): string => {
-      const json = jsonOf(field, row, columns, payload);
-      return json === undefined ? "" : `,"${field}":${json}`;
-    };
-    const start = `{"person":${JSON.stringify(name)}`;
-    for (let row = 0; row < group.rows; row += 1) {
-      const timeMs = Number(columns["time"]?.[row]);
-      if (timeMs < sinceMs || timeMs >= untilMs || columns["status"]?.[row] === "deleted") continue;
-      if (!isCurrent(Number(columns["position"]?.[row]))) continue;
-      lines += fields?.reduce((json, field) => json + fieldAt(field, row), start) ?? payload?.json(row, columns) ?? "";
-      lines += fields === undefined ? "\n" : "}\n";
-    }
+  if (!file.hasPayloads) {
+    for (const row of await file.block(number)) if (isLive(row) && isCurrent(row.position)) lines += `${row.json}\n`;
+    return lines;
+  }
+  const needsPayload = fields?.some((field) => !TEMPLATE_COLUMNS.includes(field)) ?? true;
+  const { group, payload: compressed } = await file.stored(number, needsPayload);
+  const columns = readColumns(group, ["position", "status", "time", ...(fields ?? TEMPLATE_COLUMNS)]);
+  const payload = compressed && new Payload(compressed);
+  const fieldAt = (field: string, row: number): string => {
+    const json = jsonOf(field, row, columns, payload);
+    return json === undefined ? "" : `,"${field}":${json}`;
+  };
+  const start = `{"person":${JSON.stringify(name)}`;
+  for (let row = 0; row < group.rows; row += 1) {
+    const timeMs = Number(columns["time"]?.[row]);
+    if (timeMs < sinceMs || timeMs >= untilMs || columns["status"]?.[row] === "deleted") continue;
+    if (!isCurrent(Number(columns["position"]?.[row]))) continue;
+    lines += fields?.reduce((json, field) => json + fieldAt(field, row), start) ?? payload?.json(row, columns) ?? "";
+    lines += fields === undefined ? "\n" : "}\n";
   }
   return lines;
 }

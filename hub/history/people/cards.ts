@@ -19,7 +19,7 @@ export const WAITING = 1;
 export const OPTED_OUT = 2;
 export const WITH_HUMAN = 4;
 /** This lies before every time that a message can have. */
-const NEVER_MS = -Number.MAX_SAFE_INTEGER;
+export const NEVER_MS = -Number.MAX_SAFE_INTEGER;
 
 /** A table of people. The fields that every list scans are columns, which is several times as fast as objects. */
 export class Cards {

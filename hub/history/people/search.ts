@@ -1,30 +1,11 @@
 import type { parsePhoneNumberFromString } from "libphonenumber-js";
 import { digitsOf, otherFormOf, toAscii, withoutSeparators } from "../../../common/text/phone-numbers.ts";
+import { wordsIn } from "../../../common/text/words.ts";
 
 // Turns names into one text of searchable words, and a query into a test of such texts.
 
-/** Unicode does not decompose these letters. */
-const PLAIN_LETTERS: Readonly<Record<string, string>> = {
-  ß: "ss",
-  æ: "ae",
-  œ: "oe",
-  þ: "th",
-  ø: "o",
-  đ: "d",
-  ð: "d",
-  ħ: "h",
-  ı: "i",
-  ł: "l",
-  ŧ: "t",
-  ə: "e",
-  ς: "σ",
-};
-const SPECIAL_LETTER = new RegExp(`[${Object.keys(PLAIN_LETTERS).join("")}]`, "g");
-/** The accents of Latin, Greek, Cyrillic, Hebrew and Arabic. In other scripts, a mark is a part of its letter. */
-const ACCENTS = /[\u0300-\u036f\u0591-\u05bd\u05c1\u05c2\u064b-\u065f\u0670\u0640]|\p{Variation_Selector}/gu;
 /** These scripts have no spaces between words or between the parts of a name, so a word can begin anywhere. */
 const UNSPACED = /[\p{scx=Han}\p{scx=Hira}\p{scx=Kana}\p{scx=Hang}\p{sc=Thai}\p{sc=Laoo}\p{sc=Khmr}\p{sc=Mymr}]/u;
-const WORD = /[\p{L}\p{N}\p{M}]+|\p{So}/gu;
 /** Matches a channel prefix. It is searched only as a whole word, or "wa" would match everyone on WhatsApp. */
 const PREFIX = /^[\w.-]+:/;
 const NUMBER = /(?<= )\d{8,15}(?= |$)/g;
@@ -40,12 +21,6 @@ interface NumberData {
 
 /** libphonenumber is large, so the first search for a number loads it. */
 let numberData: Promise<NumberData> | undefined;
-
-function wordsIn(text: string): string[] {
-  if (/^[ -~]*$/.test(text)) return text.toLowerCase().match(/[a-z\d]+/g) ?? [];
-  const plain = toAscii(text).normalize("NFKD").toLowerCase().replace(ACCENTS, "").normalize("NFC");
-  return plain.replace(SPECIAL_LETTER, (letter) => PLAIN_LETTERS[letter] ?? letter).match(WORD) ?? [];
-}
 
 /**
  * Builds a person's search text: the words of the history's prefix between colons, then the other words of the names,

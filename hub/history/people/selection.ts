@@ -3,12 +3,12 @@ import { unknownCursor } from "../partition/pages.ts";
 import type { Partition } from "../partition/partition.ts";
 import { type Card, type Cards, OPTED_OUT, WAITING, WITH_HUMAN } from "./cards.ts";
 import { readCards, type Roster } from "./roster.ts";
-import { type Matcher, matcherFor } from "./search.ts";
+import { matcherFor } from "./search.ts";
 
 // Selects the first people of a list in one partition.
 
 /** A place in a list. It stays valid when the person who had it moves or is erased. */
-interface Place {
+export interface Place {
   readonly pseudonym: string;
   readonly activeMs?: number;
 }
@@ -48,14 +48,20 @@ export function placeIn(cursor: string | undefined, sort: Query["sort"]): Place 
 export async function select(partition: Partition, query: Query): Promise<Found> {
   const matcher = query.search === undefined ? undefined : await matcherFor(query.search);
   const read = ({ cards, unchecked, missing }: Roster): Found => ({
-    places: firstIn(cards, query, matcher),
+    places: firstIn(cards, query, matcher && ((row) => cards.matches(row, matcher))).map(placeOf),
     isIncomplete: unchecked.size > 0,
     missing: [...missing.values()],
   });
   return readCards(partition, read, query.waitMs);
 }
 
-function firstIn(cards: Cards, query: Query, matcher: Matcher | undefined): Found["places"] {
+const placeOf = ({ pseudonym, name, activeMs }: Listed): Found["places"][number] => ({ pseudonym, name, activeMs });
+
+/** A person in a list, with the row of their card. */
+type Listed = Required<Found["places"][number]> & { readonly row: number };
+
+/** Returns the first people of a list. `accepts` is a further filter. */
+export function firstIn(cards: Cards, query: Query, accepts: ((row: number) => boolean) | undefined): Listed[] {
   const { waiting, optedOut, handledBy, heldBy, sort, after, limit } = query;
   const flagsOf = (...[waits, isOut, isHeld]: boolean[]): number =>
     (waits ? WAITING : 0) | (isOut ? OPTED_OUT : 0) | (isHeld ? WITH_HUMAN : 0);
@@ -64,16 +70,16 @@ function firstIn(cards: Cards, query: Query, matcher: Matcher | undefined): Foun
   const order = orderOf(sort);
   const newestMs = (sort && after?.activeMs) ?? Infinity;
   let oldestMs = -Infinity;
-  let best: Found["places"] = [];
+  let best: Listed[] = [];
   // Once enough people have been found, most others are ruled out by a comparison with the last of them.
   let worst: Place | undefined;
   for (let row = 0; row < cards.all.length; row++) {
     const activeMs = cards.activeMs[row] ?? 0;
     if (activeMs < oldestMs || activeMs > newestMs || ((cards.flags[row] ?? 0) & checked) !== wanted) continue;
     if (heldBy !== undefined && (cards.all[row]?.heldBy ?? "") !== heldBy) continue;
-    if (matcher !== undefined && !cards.matches(row, matcher)) continue;
+    if (accepts?.(row) === false) continue;
     const { pseudonym, name } = cards.all[row] as Card;
-    const place = { pseudonym, name, activeMs };
+    const place = { pseudonym, name, activeMs, row };
     if ((worst !== undefined && order(place, worst) > 0) || (after !== undefined && order(place, after) <= 0)) continue;
     if (best.push(place) < 2 * limit) continue;
     best = best.sort(order).slice(0, limit);

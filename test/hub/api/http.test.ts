@@ -116,6 +116,9 @@ test("the OpenAPI document is valid, and every route responds as documented", as
   await call("link", {}, { json: { person: "sandbox:ann" } });
   await call("sqlAll", {}, { json: { sql: "select count(*) as n from people", since: "2020-01-01" } });
   await call("exportMessages", {}, { json: { people: [{ name: "described" }] } });
+  await call("searchMessages", {}, {}, "?search=a&limit=1");
+  await call("putSavedReply", {}, { json: { text: "Thanks" } });
+  for (const id of ["listSavedReplies", "deleteSavedReply"]) await call(id);
   await call("unlink", { other: "sandbox:ann" });
   const later = { account: "described", to: "ann", text: "a", sendAt: new Date(Date.now() + 86_400_000) };
   await call("send", {}, { json: { ...later, id: "later", campaign: "described" } });

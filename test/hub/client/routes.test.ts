@@ -112,6 +112,10 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     for (const probe of ["livez", "readyz", "writez"] as const) await client.probe(probe);
     expect(await client.metrics()).toContain("# TYPE");
     expect(await client.openapi()).toMatchObject({ openapi: "3.1.0" });
+    expect(await client.searchMessages({ search: "nowhere" })).toEqual({ items: [] });
+    const saved = await client.putSavedReply(name, { text: "Thanks" });
+    expect(await client.listSavedReplies()).toEqual({ items: [saved] });
+    await client.deleteSavedReply(name);
     expect(await client.me()).toEqual(client.identity);
     expect(await client.getPermissions({ person: name })).toMatchObject({ write: true, send: true, writeAdmin: true });
     expect(await client.updateMe({ displayName: "" })).toEqual(client.identity);

@@ -1,45 +1,35 @@
-import { existsSync } from "node:fs";
-import { join, resolve } from "node:path";
 import type { Command } from "commander";
-import { creating, withAdmin } from "../../node/cli/access.ts";
-import { type ClientOptions, type CommandIo, type OutputFormat, withStore } from "../../node/cli/context.ts";
-import { addOutputOption, print } from "../../node/cli/output.ts";
-import { ADVISED_PASSWORD_LENGTH, readNewPassword } from "../../node/cli/password-input.ts";
-import type { AccessClient } from "../../node/client/access-client.ts";
-import type { Permission, UserInfo } from "../../node/contract/access.ts";
-import { RootTokenFile } from "../../node/storage/root-token-file.ts";
-import { ConcordError, usageError } from "../../common/errors.ts";
-import { accountKey, AGENT_KEY, personKey } from "../api/access/caller.ts";
-import { REMOVED_AGENTS } from "../delivery/agents.ts";
-import type { StoreSettings } from "../store.ts";
-import { clusterOptions } from "./cluster-options.ts";
-import { DATA_DIR_DEFAULT, option, repeatable, TEXT } from "./options.ts";
+import { creating } from "../../../node/cli/access.ts";
+import { type CommandIo, withStore } from "../../../node/cli/context.ts";
+import { print } from "../../../node/cli/output.ts";
+import { ADVISED_PASSWORD_LENGTH, readNewPassword } from "../../../node/cli/password-input.ts";
+import type { AccessClient } from "../../../node/client/access-client.ts";
+import type { Permission, UserInfo } from "../../../node/contract/access.ts";
+import { usageError } from "../../../common/errors.ts";
+import { accountKey, AGENT_KEY, personKey } from "../../api/access/caller.ts";
+import { REMOVED_AGENTS } from "../../delivery/agents.ts";
+import { repeatable, TEXT } from "../options.ts";
+import { atStore, clientOptionsOf, prefixOption, requireUnused, storeCommand, type StoreFlags } from "./store.ts";
 
-type Flags = StoreSettings & { readonly output: OutputFormat; readonly account?: readonly string[] };
+type Flags = StoreFlags & { readonly account?: readonly string[] };
 
 /** Each agent has a role of their own, which also tells an agent from any other user. */
 const roleOf = (name: string): string => `${name}:agent`;
 const isAgent = ({ name, roles }: UserInfo): boolean => roles.includes(roleOf(name));
 
-/** The commands that manage agents. They call the store, because the hub itself cannot change users. */
+/** The commands that manage agents. */
 export function registerAgents(hub: Command, io: CommandIo): void {
   const agent = hub.command("agent").description("manage the staff who answer customers in the console");
-  const command = (usage: string, description: string): Command =>
-    [option("--data-dir <path>", "the directory of a running hub", TEXT, DATA_DIR_DEFAULT), ...clusterOptions()].reduce(
-      (made, each) => made.addOption(each),
-      addOutputOption(agent.command(usage).description(description)),
-    );
+  const command = (usage: string, description: string): Command => storeCommand(agent, usage, description);
   const report = (flags: Flags, user: UserInfo, done: string): void =>
     print(io, flags.output, user, () => `${done} the agent ${user.name}\n`);
 
   command("add <name>", "add an agent; prompts for the password, or reads it from standard input")
     .addOption(repeatable("--account <name>", "send only through this account", TEXT))
-    .addOption(option("--prefix <key>", "the hub's --prefix", TEXT, "hub/"))
+    .addOption(prefixOption())
     .action((name: string, flags: Flags) =>
       atStore(flags, async (access) => {
-        if (name === "" || name !== name.trim()) throw usageError("The name is empty, or begins or ends with a space");
-        if ((await access.users()).some((user) => user.name === name))
-          throw new ConcordError("CONCORD_USER_EXISTS", `The user "${name}" already exists. Choose another name`);
+        await requireUnused(access, name);
         const user = { roles: [roleOf(name)], password: await newPassword(io, name) };
         await access.putRole(roleOf(name), { permissions: permissionsOf(flags) });
         report(flags, await creating(access.putUser(name, user, { ifEpoch: 0 }), "CONCORD_USER_EXISTS"), "Added");
@@ -95,18 +85,4 @@ async function newPassword(io: CommandIo, name: string): Promise<string> {
   const password = await readNewPassword(io, name);
   if (password.length >= ADVISED_PASSWORD_LENGTH) return password;
   throw usageError(`The password is too easy to guess. Use at least ${ADVISED_PASSWORD_LENGTH} characters`);
-}
-
-const atStore = <Result>(flags: Flags, use: (access: AccessClient) => Promise<Result>): Promise<Result> =>
-  withAdmin(clientOptionsOf(flags), ({ access }) => use(access));
-
-function clientOptionsOf(flags: Flags): ClientOptions {
-  const { dataDir, endpoints, storeCacert: cacert = "", storeCert: cert = "", storeKey: key = "", output } = flags;
-  const socket = resolve(dataDir, "concord.sock");
-  if (endpoints === undefined && !existsSync(socket))
-    throw usageError(`"${socket}" does not exist. Pass a running hub's --data-dir, or --endpoints and --token-file`);
-  const tokenFile = endpoints === undefined ? new RootTokenFile(join(dataDir, "store")).path : flags.tokenFile;
-  const credentials = tokenFile === undefined ? undefined : { tokenFile };
-  const options = { endpoints: endpoints?.join() ?? `unix://${socket}`, cacert, cert, key, credentials, output };
-  return { ...options, timeout: "5s" };
 }

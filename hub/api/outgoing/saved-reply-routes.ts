@@ -1,0 +1,38 @@
+import { SavedReplies, SavedReply, SavedReplyRequest } from "../../delivery/schema.ts";
+import { json, type Route, route } from "../route.ts";
+
+/** The operations on the replies that the staff share. */
+export const SAVED_REPLY_ROUTES: readonly Route[] = [
+  route({
+    id: "listSavedReplies",
+    method: "GET",
+    path: "/v1/saved-replies",
+    permission: "agent",
+    priority: "read",
+    summary: "Lists the replies that the staff have saved, by name",
+    response: json(SavedReplies),
+    handle: async ({ delivery }) => ({ items: await delivery.agents.savedReplies.list() }),
+  }),
+  route({
+    id: "putSavedReply",
+    method: "PUT",
+    path: "/v1/saved-replies/{name}",
+    permission: "agent",
+    priority: "write",
+    summary: "Creates or replaces a saved reply",
+    body: SavedReplyRequest,
+    response: json(SavedReply),
+    handle: ({ delivery, access, admission, names, body }) =>
+      access.audited(admission, () => delivery.agents.savedReplies.put(names.name, body)),
+  }),
+  route({
+    id: "deleteSavedReply",
+    method: "DELETE",
+    path: "/v1/saved-replies/{name}",
+    permission: "agent",
+    priority: "write",
+    summary: "Removes a saved reply, if it exists",
+    handle: ({ delivery, access, admission, names }) =>
+      access.audited(admission, () => delivery.agents.savedReplies.delete(names.name)),
+  }),
+];

@@ -1,0 +1,47 @@
+import type { Command } from "commander";
+import { creating } from "../../../node/cli/access.ts";
+import type { CommandIo } from "../../../node/cli/context.ts";
+import { print } from "../../../node/cli/output.ts";
+import type { UserInfo } from "../../../node/contract/access.ts";
+import { usageError } from "../../../common/errors.ts";
+import { personKey } from "../../api/access/caller.ts";
+import { option, TEXT } from "../options.ts";
+import { atStore, prefixOption, requireUnused, storeCommand, type StoreFlags } from "./store.ts";
+
+/** Each site has a role of its own, which also tells a site from any other user. */
+const roleOf = (name: string): string => `${name}:site`;
+const isSite = ({ name, roles }: UserInfo): boolean => roles.includes(roleOf(name));
+
+/** The commands that manage the users with which websites' servers create their visitors' tokens. */
+export function registerSites(hub: Command, io: CommandIo): void {
+  const site = hub.command("site").description("manage the tokens of websites that show the chat widget");
+  storeCommand(site, "add <name>", "print a token that can read and write the site's visitors, but not erase them")
+    .addOption(option("--people <prefix>", "the beginning of the visitors' names", TEXT, "web:"))
+    .addOption(prefixOption())
+    .action((name: string, flags: StoreFlags & { readonly people: string }) =>
+      atStore(flags, async (access) => {
+        await requireUnused(access, name);
+        const keyText = flags.prefix + personKey(flags.people);
+        await access.putRole(roleOf(name), { permissions: [{ verbs: ["read", "write"], keyText, prefix: true }] });
+        const user = { roles: [roleOf(name)], password: null };
+        await creating(access.putUser(name, user, { ifEpoch: 0 }), "CONCORD_USER_EXISTS");
+        const created = await access.tokens.create({ user: name });
+        print(io, flags.output, created, () => `${created.token}\n`);
+        if (flags.output === "text")
+          io.stderr(`Added the site ${name} for "${flags.people}…". Save its token now: it cannot be shown again\n`);
+      }),
+    );
+  storeCommand(site, "remove <name>", "remove a site, and revoke its token").action((name: string, flags: StoreFlags) =>
+    atStore(flags, async (access) => {
+      if (!isSite(await access.user(name)))
+        throw usageError(`The user "${name}" is not a site. Manage other users with "concord user"`);
+      const user = await access.deleteUser(name);
+      await access.deleteRole(roleOf(name));
+      print(io, flags.output, user, () => `Removed the site ${name}\n`);
+    }),
+  );
+  storeCommand(site, "list", "list the sites").action(async (flags: StoreFlags) => {
+    const sites = (await atStore(flags, (access) => access.users())).filter(isSite);
+    print(io, flags.output, { sites }, () => sites.map(({ name }) => `${name}\n`).join(""));
+  });
+}

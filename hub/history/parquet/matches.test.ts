@@ -1,0 +1,39 @@
+import { expect, test } from "vitest";
+import { TextSearch } from "./matches.ts";
+
+test.each([
+  ["1017", "Where is order #1017?", "1017"],
+  ["#1017", "order 1017", "1017"],
+  ["ord-1017", "About ORD1017.", "ORD1017"],
+  ["ORD-1017", "About **ord** 1017", "ord** 1017"],
+  ["1017", "الطلب ١٠١٧ تأخر", "١٠١٧"],
+  ["strasse grosse", "Große Straße 5", "Straße"],
+  ["cafe", "Ｘ ﬁn Cafe\u0301 noir", "Cafe\u0301"],
+  ["ΟΔΟΣ", "η οδός μου", "οδός"],
+  ["注文", "私の注文はどこ", "注文"],
+  ["ann@example.com", "Write to\nAnn@Example.com", "Ann@Example.com"],
+  ["👍", "ok👍!", "👍"],
+  ["(a+", "a+b", "a"],
+])("%j finds %j", (query, text, match) => {
+  const search = new TextSearch(query);
+  const excerpt = search.excerptOf(text)!;
+  expect(excerpt.match).toBe(match);
+  expect(excerpt.before + excerpt.match + excerpt.after).toBe(text.replace("\n", " "));
+  expect(search.mayMatch(JSON.stringify({ text }))).toBe(true);
+});
+
+test.each([
+  ["lamp red", "a green lamp"],
+  ["ord-1017", "ord 5, not 1017"],
+  [".*", "anything"],
+  ["", "anything"],
+])("%j does not find %j", (query, text) => {
+  expect(new TextSearch(query).excerptOf(text)).toBeUndefined();
+});
+
+test("the excerpt of a long text is short, and has no half characters", () => {
+  const { before, match, after } = new TextSearch("needle").excerptOf(
+    `${"😀".repeat(5000)} needle ${"😀".repeat(5000)}`,
+  )!;
+  expect([before, match, after]).toEqual([`…${"😀".repeat(19)} `, "needle", ` ${"😀".repeat(59)}…`]);
+});

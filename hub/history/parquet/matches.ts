@@ -1,0 +1,125 @@
+import { folded, wordsIn } from "../../../common/text/words.ts";
+import type { Message, MessageMatch } from "../model/schema.ts";
+import { wholeText } from "./payload.ts";
+import { blocksTouching, damageOf, linesOf, openFile, type Select, type Selected, tailOf } from "./select.ts";
+
+// Finds the messages that match a search in the files of many people. It runs in a worker thread.
+
+/** The number of matches that are kept for each person. */
+export const MATCHES_MAX = 5;
+const BEFORE_CHARACTERS = 40;
+const AFTER_CHARACTERS = 120;
+
+/** Like `select`, but each line is a `MessageMatch` with the field `person`. */
+export async function selectMatches({ stretches, selection }: Select): Promise<Selected> {
+  const search = new TextSearch(selection.search ?? "");
+  let lines = "";
+  for (const stretch of stretches) {
+    let room = MATCHES_MAX;
+    const take = (messages: readonly string[]): void => {
+      for (const json of messages.toReversed()) {
+        if (room === 0 || !search.mayMatch(json)) continue;
+        const message = JSON.parse(json) as Message;
+        const { id, conversation, position, time } = message;
+        const isInPeriod = Date.parse(time) >= selection.sinceMs && Date.parse(time) < selection.untilMs;
+        const excerpt = isInPeriod ? search.excerptOf(searchableText(message)) : undefined;
+        if (excerpt === undefined) continue;
+        lines += `${JSON.stringify({ person: stretch.name, id, conversation, position, time, ...excerpt })}\n`;
+        room -= 1;
+      }
+    };
+    take(tailOf(stretch));
+    for (const file of stretch.files.toReversed()) {
+      if (room === 0) break;
+      try {
+        const opened = openFile(file, stretch);
+        for (const block of blocksTouching(opened.metadata, selection).reverse()) {
+          if (room === 0) break;
+          // Most blocks are ruled out without decoding their columns.
+          const { payload } = await opened.stored(block);
+          if (payload === undefined || search.mayMatch(wholeText(payload)))
+            take((await linesOf(opened, block, stretch, selection)).split("\n"));
+        }
+      } catch (error) {
+        return damageOf(stretch.name, file.name, error);
+      }
+    }
+  }
+  return { lines, rest: stretches.flatMap(({ name, next }) => (next < Infinity ? { name, position: next } : [])) };
+}
+
+/** Returns what a reader sees of a message. It leaves out ids, metadata, `content` and the channel's raw event. */
+function searchableText(message: Message): string {
+  const { text, templateText, template, files, contacts, order, form, links, location } = message;
+  const valuesOf = (value: unknown): unknown[] =>
+    typeof value === "object" && value !== null ? Object.values(value).flatMap(valuesOf) : [value ?? ""];
+  const parts = [
+    [text, templateText ?? template?.values, template?.header?.values, template?.buttons?.map(({ value }) => value)],
+    [files?.map(({ name }) => name), contacts, order?.map(({ id }) => id), form, links?.map(({ title }) => title)],
+    [location?.name, location?.address],
+  ];
+  return valuesOf(parts)
+    .filter((value) => value !== "")
+    .join(" · ");
+}
+
+/**
+ * A text matches if it contains every term of the query, apart from letter case and accents. The punctuation within a
+ * term is optional, so `ORD-1017` also finds `ORD1017` and `ord 1017`.
+ */
+export class TextSearch {
+  readonly #words: readonly string[];
+  readonly #terms: readonly RegExp[];
+
+  constructor(query: string) {
+    const terms = query
+      .split(/\s+/)
+      .map(wordsIn)
+      .filter((words) => words.length > 0);
+    this.#words = terms.flat();
+    // A word has no character with a meaning in patterns.
+    this.#terms = terms.map((words) => new RegExp(words.join(String.raw`[^\p{L}\p{N}\p{So}]{0,3}`), "u"));
+  }
+
+  /** A query without words matches nothing. */
+  get isEmpty(): boolean {
+    return this.#words.length === 0;
+  }
+
+  /** Returns false only if no part of a text matches, even if that part is a string in JSON. */
+  mayMatch(text: string): boolean {
+    const plain = folded(text);
+    return !this.isEmpty && this.#words.every((word) => plain.includes(word));
+  }
+
+  /** Returns the text around the first term, or undefined if the text does not match. */
+  excerptOf(given: string): Pick<MessageMatch, "before" | "match" | "after"> | undefined {
+    const text = given.replace(/\s+/g, " ").trim();
+    const plain = folded(text);
+    const found = this.#terms[0]?.exec(plain);
+    if (!found || !this.#terms.every((term) => term.test(plain))) return undefined;
+    const start = offsetOf(text, found.index);
+    const end = Math.max(offsetOf(text, found.index + found[0].length), start + 1);
+    const from = Math.max(0, start - BEFORE_CHARACTERS);
+    const to = end + AFTER_CHARACTERS;
+    // A cut can divide a surrogate pair.
+    const part = (first: number, next: number): string => text.slice(first, next).replace(/\p{Cs}/gu, "");
+    return {
+      before: (from > 0 ? "…" : "") + part(from, start),
+      match: part(start, end),
+      after: part(end, to) + (to < text.length ? "…" : ""),
+    };
+  }
+}
+
+/** Converts an offset in a folded text to one in the original, because folding adds and removes characters. */
+function offsetOf(text: string, offset: number): number {
+  let low = 0;
+  for (let high = text.length; low < high;) {
+    const middle = Math.ceil((low + high) / 2);
+    // The dot keeps a space at the end from being trimmed.
+    if (folded(`${text.slice(0, middle)}.`).length - 1 <= offset) low = middle;
+    else high = middle - 1;
+  }
+  return low;
+}
