@@ -114,8 +114,14 @@ export interface Profile {
   readonly handledSince?: number;
   readonly handling?: Handling;
   readonly displayName?: string | undefined;
-  /** The name that came with the last send. The other names take precedence. */
+  /** The name that came with the last send. It takes precedence only over `onChannel`. */
   readonly recipientName?: string | undefined;
+  /** The names in the person's profile on a channel whose events have none, and when the hub has read them. */
+  readonly onChannel?: {
+    readonly name: string | undefined;
+    readonly username: string | undefined;
+    readonly timeMs: number;
+  };
   /** The other names under which channels know the person. */
   readonly aliases?: readonly string[] | undefined;
   /** The person's addresses over time, oldest first. Absent while their only address is the one in their name. */

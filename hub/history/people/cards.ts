@@ -35,7 +35,7 @@ export class Cards {
 
   put(given: string, key: PersonKey, activity: Activity, changed: number): void {
     const { author, active, firstMs = Infinity, lastMs = -Infinity, messages } = activity;
-    const { displayName, recipientName, optedOut, handledBy } = key.profile;
+    const { displayName, recipientName, onChannel, optedOut, handledBy } = key.profile;
     const aliases = addressesOf({ key, activity }).slice(1);
     const row = this.#rows.get(given) ?? this.all.length;
     // Copy the string, because it may be a slice that would keep a longer one in memory.
@@ -55,6 +55,8 @@ export class Cards {
       recipientName,
       author?.name,
       author?.username,
+      onChannel?.name,
+      onChannel?.username,
       ...aliases,
     ]));
     signatureOf([words]).forEach((bits, at) => (this.#signatures[SIGNATURE_LENGTH * row + at] = bits));

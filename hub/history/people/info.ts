@@ -16,8 +16,8 @@ export function infoFrom(key: PersonKey, activity: Activity, changed: number): P
     agentReply.conversation === (question ?? agentReply).conversation;
   const waiting = waitOf(key, activity);
   const fields = {
-    displayName: profile.displayName ?? author?.name ?? profile.recipientName,
-    username: author?.username,
+    displayName: profile.displayName ?? author?.name ?? profile.recipientName ?? profile.onChannel?.name,
+    username: author?.username ?? profile.onChannel?.username,
     language: language?.tag,
     addresses: addressesOf({ key, activity }),
     attributes: structuredClone(profile.attributes),

@@ -190,7 +190,7 @@ const DELIVERY: readonly Module[] = [
   {
     folder: "hub/delivery/turns/",
     purpose: "Groups messages into turns, leases them to the workers of pulled endpoints, and stores their replies.",
-    imports: [...DELIVERY_BASE, ...delivery("*", "queue/", "send/submission.ts")],
+    imports: [...DELIVERY_BASE, ...delivery("*", "queue/", "send/submission.ts", "receive/linked-pictures.ts")],
     types: delivery("webhooks/"),
     packages: [ANY],
   },
