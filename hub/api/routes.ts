@@ -185,14 +185,20 @@ export const ROUTES: readonly Route[] = [
     priority: "read",
     isStream: true,
     summary: "Streams changes as Server-Sent Events, or over a WebSocket. The schema is that of one event",
-    query: schema.FollowStart,
+    query: Type.Object({
+      ...schema.FollowStart.properties,
+      typing: Type.Optional(
+        Type.Boolean({ description: "Adds `conversation.typing` twice a second while a bot writes." }),
+      ),
+    }),
     headers: { "Last-Event-ID": "Overrides `after` when a client reconnects." },
-    response: { "text/event-stream": schema.HistoryEvent },
+    response: { "text/event-stream": Type.Union([schema.HistoryEvent, schema.TypingEvent]) },
     responseHeaders: { "Concord-Changed": "The number after which the stream misses no change." },
     handle({ engine, access, admission, exchange, names, query }) {
       const lastId = exchange.header("Last-Event-ID") ?? "";
       const after = lastId === "" ? query.after : readInteger("Last-Event-ID", lastId);
-      return access.untilErased(admission, engine.follow(names.person, { after }, withinOf(admission.caller)));
+      const scope = { ...withinOf(admission.caller), typing: query.typing };
+      return access.untilErased(admission, engine.follow(names.person, { after }, scope));
     },
   }),
   route({

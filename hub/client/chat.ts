@@ -12,6 +12,8 @@ export interface ChatOptions {
   readonly person?: string | undefined;
   /** The number of messages that are loaded at a time. @default 50 */
   readonly limit?: number | undefined;
+  /** Whether snapshots have `isTyping`. @default false */
+  readonly typing?: boolean | undefined;
 }
 
 /** A stored message, or one that this chat has not stored yet. That one has the `position` 0. */
@@ -29,6 +31,8 @@ export interface ChatSnapshot {
   readonly hasOlder: boolean;
   /** `connecting`, `connected`, `reconnecting` or `closed`. A chat reconnects by itself, unless it is `closed`. */
   readonly connection: "connecting" | "connected" | "reconnecting" | "closed";
+  /** With the option `typing`, it is present from the start of a bot's turn until its first words. */
+  readonly isTyping?: true;
   /** Why the chat could not be loaded, or has closed by itself. */
   readonly error?: ConcordError | undefined;
 }
@@ -71,6 +75,9 @@ interface Outgoing {
 
 const EMPTY: ChatSnapshot = { messages: [], hasOlder: false, connection: "connecting" };
 
+/** The hub repeats its typing event twice a second, and does not report the end. */
+const TYPING_MS = 3000;
+
 const errorOf = (cause: unknown): ConcordError =>
   ConcordError.is(cause) ? cause : new ConcordError("CONCORD_INTERNAL", String(cause), { cause });
 
@@ -90,6 +97,8 @@ export function chat(hub: Hub, conversation: string, options: ChatOptions = {}):
   let loadingOlder: Promise<void> | undefined;
   let erasures = 0;
   let isClosed = false;
+  let wantsTyping = options.typing === true;
+  let typingTimer: ReturnType<typeof setTimeout> | undefined;
 
   function notify(): void {
     snapshot = undefined;
@@ -100,9 +109,15 @@ export function chat(hub: Hub, conversation: string, options: ChatOptions = {}):
   function setState(connection: ChatSnapshot["connection"], error?: ConcordError): void {
     if (connection === state.connection && error === state.error) return;
     state = { connection, ...(error && { error }) };
-    if (connection === "connected")
-      for (const [id, { shown }] of outbox) if (isTemporary(shown.problem)) void retry(id);
+    if (connection !== "connected") setTyping(false);
+    else for (const [id, { shown }] of outbox) if (isTemporary(shown.problem)) void retry(id);
     notify();
+  }
+
+  function setTyping(isTyping: boolean): void {
+    if (isTyping !== (typingTimer !== undefined)) notify();
+    clearTimeout(typingTimer);
+    typingTimer = isTyping ? setTimeout(() => setTyping(false), TYPING_MS) : undefined;
   }
 
   /** Shows the result of a request, unless it is from before an erasure. */
@@ -124,7 +139,9 @@ export function chat(hub: Hub, conversation: string, options: ChatOptions = {}):
     const onConnection = (isConnected: boolean): void => {
       if (!signal.aborted) setState(isConnected ? "connected" : "reconnecting");
     };
-    for await (const event of hub.follow(person, { after: loaded.changed, signal, onConnection })) {
+    const onTyping = wantsTyping ? (name: string): unknown => name === conversation && setTyping(true) : undefined;
+    for await (const event of hub.follow(person, { after: loaded.changed, signal, onConnection, onTyping })) {
+      if ("role" in event.data && event.data.role === "assistant") setTyping(false);
       if (event.type === "person.erased") {
         erasures += 1;
         files.release();
@@ -141,7 +158,10 @@ export function chat(hub: Hub, conversation: string, options: ChatOptions = {}):
     follow(signal).catch((cause: unknown) => {
       if (signal.aborted) return;
       const error = errorOf(cause);
-      const mayRetry = isTemporary(error) && !hub.closed.aborted;
+      // A hub of 0.4.0 rejects the request for typing events.
+      const isOlderHub = wantsTyping && error.code === "CONCORD_INVALID_ARGUMENT";
+      if (isOlderHub) wantsTyping = false;
+      const mayRetry = (isOlderHub || isTemporary(error)) && !hub.closed.aborted;
       setState(mayRetry ? "reconnecting" : "closed", error);
       if (mayRetry) void pause(pauseMs(attempt), signal).then(() => run(signal, attempt + 1));
     });
@@ -210,6 +230,7 @@ export function chat(hub: Hub, conversation: string, options: ChatOptions = {}):
           ...Array.from(outbox.values(), ({ shown }) => shown).filter(({ id }) => loaded?.get(id) === undefined),
         ],
         hasOlder: loaded?.cursor !== undefined,
+        ...(typingTimer !== undefined && { isTyping: true }),
         ...state,
       }),
     getServerSnapshot: () => EMPTY,

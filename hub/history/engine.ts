@@ -17,6 +17,7 @@ import type {
   ErasureReport,
   Following,
   FollowOptions,
+  FollowScope,
   Querying,
   SqlFormat,
   UpdateOptions,
@@ -228,8 +229,8 @@ export class Engine implements Backend {
     return this.links.unlink(name, other);
   }
 
-  follow(name: string, options: FollowOptions = {}, by?: Within): Following {
-    return this.#followers.follow((person) => this.pseudonymOf(person), name, options, by?.within);
+  follow(name: string, options: FollowOptions = {}, by: FollowScope = {}): Following {
+    return this.#followers.follow((person) => this.pseudonymOf(person), name, options, by);
   }
 
   /** Opens the one durable reader of a partition's changes. Stop it before closing the engine. */

@@ -13,6 +13,8 @@ const RELEASES = Release.all().filter((release) => release.has("hub/protocol.txt
  * until all hubs are upgraded, or the reason why an older hub may ignore or reject it.
  */
 const ADDITIONS: Readonly<Record<string, Feature | { readonly isHarmlessBecause: string }>> = {
+  '"follow" args.typing': { isHarmlessBecause: "An older owner sends no typing events, which are only a hint" },
+  '"follow" result(item).type = "conversation.typing"': { isHarmlessBecause: "An older hub never asks for it" },
   'call "handOverTurn" at the owner of a partition': "turnHandovers",
   'call "searchCandidates" at the owner of a partition': "messageSearch",
   '"readPeople" args.selection.search': "messageSearch",

@@ -314,7 +314,7 @@ export class Leases {
     const attempt = attempts.failures + 1;
     const lease: Lease = new Lease({ endpoint: this.#name, offer, attempt, terms, partition }, group, {
       expired: (problem) => this.fail(lease, { problem }),
-      typing: () => void this.#hooks.showTyping(account ?? "", address ?? "", task.pseudonym).catch(ignore),
+      typing: () => void this.#showTyping(lease).catch(ignore),
     });
     const { conversation, account, address } = lease.source;
     this.#byId.set(lease.id, lease);
@@ -323,7 +323,7 @@ export class Leases {
       this.fail(lease, { problem: "The hub restarted during a turn that must not run again", isFinal: true });
       return undefined;
     }
-    if (hasTurns && account !== undefined) lease.startTyping();
+    if (hasTurns) lease.startTyping();
     const messages = hasTurns ? group.messages.map(withoutPendingFiles).map(withRole) : [...group.messages];
     return {
       id: `turn_${task.personId}_${numberOf(task, group.first)}`,
@@ -338,6 +338,15 @@ export class Leases {
       messages,
       ...(event !== undefined && !("id" in event.data) && { handover: event.data }),
     };
+  }
+
+  /** A conversation without a channel shows typing to its followers, such as the widget. */
+  #showTyping({ offer: { task }, source: { account, address = "", conversation } }: Lease): Promise<void> {
+    if (account !== undefined) return this.#hooks.showTyping(account, address, task.pseudonym);
+    return this.#context.engine.runner.use(task.pseudonym, ({ followers }) => {
+      for (const follower of followers) follower.notifyTyping(conversation);
+      return Promise.resolve();
+    });
   }
 
   async #groupOf(person: Person, task: TurnTask, rules: TurnRules): Promise<Screened> {

@@ -1,7 +1,7 @@
 import { ConcordError, isTemporary } from "../../../common/errors.ts";
 import { problemError } from "../../../common/rejections.ts";
 import type { Following, FollowOptions } from "../model/backend.ts";
-import type { HistoryEvent } from "../model/schema.ts";
+import type { HistoryEvent, TypingEvent } from "../model/schema.ts";
 import { onAbort } from "./remote-attempt.ts";
 import { pauseMs, type RemoteConnection, type RemoteResponse, SILENT_STREAM_MS } from "./remote-connection.ts";
 
@@ -10,6 +10,8 @@ import { pauseMs, type RemoteConnection, type RemoteResponse, SILENT_STREAM_MS }
 export interface RemoteFollowOptions extends FollowOptions {
   /** Called with true when the stream starts, and with false when it is interrupted and will be resumed. */
   readonly onConnection?: ((isConnected: boolean) => void) | undefined;
+  /** Called twice a second while a bot is writing in a conversation without a channel. It needs a hub of 0.5.0. */
+  readonly onTyping?: ((conversation: string) => void) | undefined;
 }
 
 interface Subscription {
@@ -55,7 +57,7 @@ async function subscribe(
 export function followRemote(
   connection: RemoteConnection,
   pathAfter: PathAfter,
-  { signal: given, onConnection }: RemoteFollowOptions,
+  { signal: given, onConnection, onTyping }: RemoteFollowOptions,
 ): Following {
   const stop = new AbortController();
   const { signal } = stop;
@@ -75,10 +77,11 @@ export function followRemote(
         const { events } = await (isFirst ? first : subscribe(connection, pathAfter, after, signal));
         connectedAt = performance.now();
         onConnection?.(true);
-        for await (const event of events) {
+        for await (const event of events as AsyncIterable<HistoryEvent | TypingEvent>) {
           if (hasEnded()) return;
           [after, attempt] = [event.data.changed, 0];
-          yield event;
+          if (event.type === "conversation.typing") onTyping?.(event.data.conversation);
+          else yield event;
         }
       } catch (error) {
         if (hasEnded()) return;

@@ -120,10 +120,17 @@ export class RemoteBackend implements Backend {
     });
   }
 
-  follow(person: string, { signal, onConnection, ...start }: RemoteFollowOptions = {}): Following {
+  follow(person: string, { signal, onConnection, onTyping, ...start }: RemoteFollowOptions = {}): Following {
     const pathAfter = (after?: number): string =>
-      pathOf(`${P}/events`, { person }, after === undefined ? this.#check("options", start, "follow") : { after });
-    return followRemote(this.connection, pathAfter, { signal, onConnection });
+      pathOf(
+        `${P}/events`,
+        { person },
+        {
+          ...(after === undefined ? this.#check("options", start, "follow") : { after }),
+          typing: onTyping && true,
+        },
+      );
+    return followRemote(this.connection, pathAfter, { signal, onConnection, onTyping });
   }
 
   /** Resolves when the subscription to all people has started. It does not reconnect, because it cannot resume. */

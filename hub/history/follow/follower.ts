@@ -1,10 +1,11 @@
 import { isoTime } from "../../../common/text/iso-time.ts";
 import type { Handling } from "../keys/keys.ts";
+import type { FollowScope } from "../model/backend.ts";
 import type { Notice, PersonListener } from "../partition/listeners.ts";
 import type { Person } from "../partition/person.ts";
 import { blockAt, rowAt } from "../partition/reads.ts";
 import { isLive, isWithin, messageOf, type Row, withRole } from "../model/row.ts";
-import type { HandoverEvent, HistoryEvent } from "../model/schema.ts";
+import type { HandoverEvent, HistoryEvent, TypingEvent } from "../model/schema.ts";
 import { personSlice } from "../../load/time-slices.ts";
 
 /** A follower that falls further behind than this drops its queue and catches up from the stored messages. */
@@ -18,6 +19,9 @@ export class Follower implements PersonListener {
   readonly #name: string;
   /** The only conversations whose changes it gets. */
   readonly #within: readonly string[] | undefined;
+  readonly #wantsTyping: boolean;
+  /** The conversation whose typing event is due. */
+  #typingIn: string | undefined;
   #queue: Notice[] = [];
   #queueBytes = 0;
   #isEnded = false;
@@ -30,7 +34,8 @@ export class Follower implements PersonListener {
   #unseen: Set<number> | undefined;
   #resume: (() => void) | undefined;
 
-  constructor(person: Person, name: string, after = person.tail.changed, within?: readonly string[]) {
+  constructor(person: Person, name: string, after = person.tail.changed, { within, typing }: FollowScope = {}) {
+    this.#wantsTyping = typing === true;
     this.#within = within;
     this.#person = person;
     this.#name = name;
@@ -46,6 +51,7 @@ export class Follower implements PersonListener {
     if (!isWithin(notice.row, this.#within)) return;
     // A catch-up leaves out the messages that change meanwhile, so it needs every notice.
     if (notice.isQuiet === true && this.#delivered >= this.#behindUntil) return;
+    this.#typingIn = undefined;
     this.#queue.push(notice);
     this.#queueBytes += notice.row.json.length;
     if (this.#queueBytes > QUEUE_BYTES) this.#dropQueue(notice.row.changed);
@@ -55,6 +61,12 @@ export class Follower implements PersonListener {
   notifyErased(): void {
     this.#isErased = true;
     this.#dropQueue(0);
+    this.wake();
+  }
+
+  notifyTyping(conversation: string): void {
+    if (!this.#wantsTyping || !isWithin({ conversation }, this.#within)) return;
+    this.#typingIn = conversation;
     this.wake();
   }
 
@@ -68,7 +80,7 @@ export class Follower implements PersonListener {
     this.wake();
   }
 
-  async *events(): AsyncGenerator<HistoryEvent> {
+  async *events(): AsyncGenerator<HistoryEvent | TypingEvent> {
     while (!this.#isEnded) {
       this.#person.partition.checkRunning();
       if (this.#isErased) {
@@ -77,7 +89,11 @@ export class Follower implements PersonListener {
         yield erasedEvent(this.#name);
       } else if (this.#delivered < this.#behindUntil) yield* this.#catchUp();
       else if (this.#queue.length > 0) yield* this.#drain();
-      else await new Promise<void>((resolve) => (this.#resume = resolve));
+      else if (this.#typingIn !== undefined) {
+        const data = { person: this.#name, changed: this.#delivered, conversation: this.#typingIn };
+        this.#typingIn = undefined;
+        yield { type: "conversation.typing", timestamp: isoTime(Date.now()), data };
+      } else await new Promise<void>((resolve) => (this.#resume = resolve));
     }
   }
 

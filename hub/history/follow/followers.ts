@@ -1,19 +1,19 @@
 import { ConcordError } from "../../../common/errors.ts";
 import { Stream } from "../../cluster/stream.ts";
-import type { Following, FollowOptions, Within } from "../model/backend.ts";
+import type { Following, FollowOptions, FollowScope } from "../model/backend.ts";
 import { Follower } from "./follower.ts";
 import { checked } from "../model/input.ts";
 import { LIMITS } from "../model/limits.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
-import { FollowStart, type HistoryEvent } from "../model/schema.ts";
+import { FollowStart, type HistoryEvent, type TypingEvent } from "../model/schema.ts";
 
 const DONE = { done: true, value: undefined } as const;
 
-type Events = Stream<number, HistoryEvent>;
+type Events = Stream<number, HistoryEvent | TypingEvent>;
 
-interface Start extends Within {
+interface Start extends FollowScope {
   readonly name: string;
   readonly after: number | undefined;
 }
@@ -33,13 +33,8 @@ export class Followers {
   }
 
   /** Subscribes immediately, not at the first iteration, so that events in between are delivered as they happened. */
-  follow(
-    pseudonymOf: (name: string) => string,
-    name: string,
-    options: FollowOptions,
-    within: Within["within"],
-  ): Following {
-    return new Subscription(this, pseudonymOf, name, options, within);
+  follow(pseudonymOf: (name: string) => string, name: string, options: FollowOptions, scope: FollowScope): Following {
+    return new Subscription(this, pseudonymOf, name, options, scope);
   }
 
   close(): void {
@@ -48,11 +43,11 @@ export class Followers {
   }
 }
 
-async function followHere(people: LoadedPeople, pseudonym: string, { name, after, within }: Start): Promise<Events> {
+async function followHere(people: LoadedPeople, pseudonym: string, { name, after, ...scope }: Start): Promise<Events> {
   const person = await people.acquire(pseudonym);
-  const follower = new Follower(person, name, after, within);
+  const follower = new Follower(person, name, after, scope);
   const events = follower.events();
-  const end = (): Promise<IteratorResult<HistoryEvent>> => {
+  const end = (): Promise<IteratorResult<HistoryEvent | TypingEvent>> => {
     if (person.followers.has(follower)) person.partition.release(person);
     // A generator that waits for an event would not return before the next one.
     follower.end();
@@ -72,7 +67,7 @@ class Subscription implements Following, AsyncIterator<HistoryEvent> {
   readonly started: Promise<number>;
   readonly #followers: Followers;
   readonly #name: string;
-  readonly #within: Within["within"];
+  readonly #scope: FollowScope;
   readonly #signal: AbortSignal | undefined;
   #pseudonym = "";
   #opened: Promise<Events>;
@@ -85,9 +80,9 @@ class Subscription implements Following, AsyncIterator<HistoryEvent> {
     pseudonymOf: (name: string) => string,
     name: string,
     options: FollowOptions,
-    within: Within["within"],
+    scope: FollowScope,
   ) {
-    this.#within = within;
+    this.#scope = scope;
     this.#followers = followers;
     this.#name = name;
     this.#signal = options.signal;
@@ -116,7 +111,7 @@ class Subscription implements Following, AsyncIterator<HistoryEvent> {
         const next = this.#isEnded ? DONE : await items.next();
         if (next.done === true) return await this.return();
         this.#after = next.value.data.changed;
-        return next;
+        return next as IteratorResult<HistoryEvent>;
       } catch (error) {
         const mayResume = this.#followers.mayResume && ConcordError.is(error) && error.code === "CONCORD_UNHEALTHY";
         if (!mayResume || this.#isEnded) return this.return().then(() => Promise.reject(error as Error));
@@ -144,6 +139,6 @@ class Subscription implements Following, AsyncIterator<HistoryEvent> {
   }
 
   #open(): Promise<Events> {
-    return this.#followers.open(this.#pseudonym, { name: this.#name, after: this.#after, within: this.#within });
+    return this.#followers.open(this.#pseudonym, { name: this.#name, after: this.#after, ...this.#scope });
   }
 }

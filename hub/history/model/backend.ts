@@ -87,6 +87,11 @@ export interface FollowOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+export interface FollowScope extends Within {
+  /** Adds a `TypingEvent` while a bot is writing. Only the API asks for it, and passes it on like any event. */
+  readonly typing?: boolean | undefined;
+}
+
 export interface Following extends AsyncIterable<HistoryEvent> {
   /** Resolves with the number after which no change is missed. It rejects if the subscription cannot start. */
   readonly started: Promise<number>;

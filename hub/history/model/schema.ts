@@ -373,6 +373,9 @@ export const HistoryEvent = Type.Union([
   eventOf(Type.Literal("person.erased"), Type.Object({ ...eventFields, text: optional(Type.Never()) })),
 ]);
 export type HistoryEvent = Static<typeof HistoryEvent>;
+const typingFields = { ...eventFields, conversation: name("The conversation in which a bot is writing.") };
+export const TypingEvent = eventOf(Type.Literal("conversation.typing"), Type.Object(typingFields));
+export type TypingEvent = Static<typeof TypingEvent>;
 
 export const AppendOptions = Type.Object(
   { idempotencyKey: optional(Type.String()), onConflict: optional(Type.Enum(["reject", "skip"])) },

@@ -39,6 +39,8 @@ export interface RecentEntry {
 export interface PersonListener {
   notify(notice: Notice): void;
   notifyErased(): void;
+  /** Tells the listener that a bot is writing, which is not stored. */
+  notifyTyping(conversation: string): void;
   /** Tells the listener that the person's partition has stopped. */
   wake(): void;
 }

@@ -166,3 +166,28 @@ test("a bot answers a chat, also with --auth=off", async () => {
   stop.abort();
   await receiving;
 });
+
+test("a chat that asks for it shows typing from the start of a turn until the bot's first words", async () => {
+  await root.putEndpoint("bot", { pull: true });
+  onTestFinished(() => root.deleteEndpoint("bot"));
+  const [chat, plain] = [await open("tia", {}, { typing: true }), await open("tia")];
+  const seen: unknown[] = [];
+  plain.subscribe(() => seen.push(plain.getSnapshot().isTyping));
+  await chat.send("Hello");
+  expect(chat.getSnapshot().isTyping).toBeUndefined();
+  const { lease } = (await root.next("bot", { quietMs: 0 })).items[0]!;
+  await expect.poll(() => chat.getSnapshot().isTyping).toBe(true);
+  await root.reply("bot", { lease, text: "Hi" });
+  for (const each of [chat, plain]) await shows(each, "complete Hello", "complete Hi");
+  expect([chat.getSnapshot().isTyping, ...seen].filter(Boolean)).toEqual([]);
+});
+
+test("a chat works without typing at a hub that rejects the request for it", async () => {
+  const hub = await connect({ url: server.url, token: () => tokenOf("uma") });
+  onTestFinished(() => hub.close());
+  const follow = hub.follow.bind(hub);
+  hub.follow = (person, options) => follow(person, options?.onTyping ? { ...options, after: -1 } : options);
+  const chat = hub.chat(conversation, { typing: true });
+  chat.subscribe(() => undefined);
+  await is(chat, "connected");
+});
