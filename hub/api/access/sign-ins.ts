@@ -34,7 +34,14 @@ export class SignIns {
     const action = { operation: "signIn", from };
     const isKnown = this.#isDevice(name, given);
     const network = networkOf(from);
-    const logIn = (): ReturnType<Users["logIn"]> => this.#users.logIn(name, password);
+    let user = name;
+    const logIn = (): ReturnType<Users["logIn"]> =>
+      this.#users.logIn(name, password).catch((error: unknown) => {
+        // A phone's keyboard starts with a capital letter, and adds a space after a suggestion.
+        user = name.trim().toLowerCase();
+        if (user === name || !ConcordError.is(error) || error.code !== "CONCORD_LOGIN_FAILED") throw error;
+        return this.#users.logIn(user, password);
+      });
     try {
       // An agent's known devices share their own limit. An old device could exhaust it, so attempts beyond it fall back
       // to the network's limit.
@@ -42,7 +49,7 @@ export class SignIns {
       const isCounted = own?.status === "fulfilled";
       if (!isCounted) await this.#rate.count(network);
       const { token, expiresAt } = await (isCounted ? logIn() : this.#inTurn(network, logIn));
-      this.#audit.record({ ...action, caller: { user: name } });
+      this.#audit.record({ ...action, caller: { user } });
       return { token, expiresAt, device: this.#deviceOf(name, Date.now() + DEVICE_MS) };
     } catch (error) {
       // An unknown name may be a password that was typed into the wrong field.

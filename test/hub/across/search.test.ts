@@ -41,10 +41,9 @@ test("a search that stops at its limit or its time says so, and its cursor finds
   await using rig = await TestHistory.open({ partitions: 2 });
   const { engine } = rig;
   const names = Array.from({ length: 600 }, (_, at) => `p${at}`);
-  await mapInParallel([...names.entries()], ([at, name]) => (
-      // Many people share a time, so the order must also hold among them.
-      engine.append(name, [{ id: "a", role: "user", text: at % 10 ? "hello" : "rare", time: day(1 + (at % 7)) }]),
-    ),
+  await mapInParallel([...names.entries()], ([at, name]) =>
+    // Many people share a time, so the order must also hold among them.
+    engine.append(name, [{ id: "a", role: "user", text: at % 10 ? "hello" : "rare", time: day(1 + (at % 7)) }]),
   );
   engine.across.searcher.timeLimitMs = 0;
   for (const word of ["rare", "hello"]) {

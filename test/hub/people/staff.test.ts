@@ -29,6 +29,17 @@ test("a site's token creates its visitors' tokens, and can neither erase them no
   expect((await site("list")).out).toBe("");
 });
 
+test("an agent can type their name with a capital letter, unless that is another agent's", async () => {
+  const userOf = async (name: string, password: string) => {
+    const { json } = await hub.call(undefined, "POST /v1/sign-in", { name, password });
+    return json["code"] ?? (await hub.call(json["token"] as string, "GET /v1/me")).json["user"];
+  };
+  const [lower, upper] = [await hub.agent("maria"), await hub.agent("MARIA")];
+  expect(await userOf("Maria ", lower.password)).toBe("maria");
+  expect(await userOf("MARIA", upper.password)).toBe("MARIA");
+  expect(await userOf("Maria", upper.password)).toBe("CONCORD_LOGIN_FAILED");
+});
+
 test("agents share their saved replies, within limits", async () => {
   const signIn = async (name: string) =>
     (await hub.call(undefined, "POST /v1/sign-in", await hub.agent(name))).json["token"] as string;
