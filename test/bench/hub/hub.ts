@@ -19,6 +19,7 @@ import { clusterFollowers, growth, HUB_TIME, hubs, inactive } from "./cluster.ts
 import type { Job } from "./library.ts";
 import { missingForQueue } from "./peers.ts";
 import { scheduled } from "./scheduled.ts";
+import { fillForSearch, searchMessages } from "./message-search.ts";
 import { followers, post } from "./server.ts";
 import { type Figures, SUBJECTS, type SubjectName, type Table } from "./subjects.ts";
 
@@ -33,7 +34,7 @@ const { values: options, positionals } = parseArgs({
     corpus: { type: "string" },
     dir: { type: "string", default: tmpdir() },
     "steady-seconds": { type: "string" },
-    /** The number of people in the sections `campaign`, `campaign-kill` and `sql-all`. */
+    /** The number of people in the sections `campaign`, `campaign-kill`, `sql-all` and `search`. */
     people: { type: "string" },
     /** Runs the campaigns against a release, such as 0.4.0, instead of this checkout. */
     release: { type: "string" },
@@ -190,6 +191,13 @@ const SECTIONS: Record<string, Section> = {
   "sql-all": {
     measure: () => columns([PEOPLE / 10, PEOPLE], format, (people) => inDirectory((path) => sqlOverAll(path, people))),
     checks: (few, many) => [["ten times the people", many["first query (ms)"], 10, few["first query (ms)"]]],
+  },
+  search: {
+    measure: () =>
+      columns([PEOPLE / 10, PEOPLE], format, (people) =>
+        inDirectory((path) => fillForSearch(path, people).then(() => searchMessages(path, people))),
+      ),
+    checks: (few, many) => [["ten times the people", many["another one (ms)"], 10, few["another one (ms)"]]],
   },
   followers: {
     measure: () =>
