@@ -69,7 +69,8 @@ export class Forecasts {
     const { account, address: typed } = recipientOf(this.#context, "request", request);
     const { person, address } = await resolver.destinationOf(account, typed);
     const { connector } = account;
-    const { agentWindowMs = connector.replyWindowMs, ...limits } = connector.replyRules?.(address, account) ?? {};
+    const { agentWindowMs = connector.replyWindowMs, ...own } = connector.replyRules?.(address, account) ?? {};
+    const limits = { ...own, ...(connector.templates && { hasTemplates: true }) };
     if (agentWindowMs === undefined || !mayRead(person)) return limits;
     const last = await this.#outbox.lastReceived(engine.pseudonymOf(person), account.name);
     const closesMs = last === undefined ? 0 : Date.parse(last.time) + agentWindowMs;

@@ -147,6 +147,7 @@ export const ReplyRules = Type.Object({
   files: optional(
     Type.Array(FileRule, { description: "The first rule with a file's type applies. It must have one." }),
   ),
+  hasTemplates: optional(Type.Boolean({ description: "The account can list templates." })),
   window: optional(ReplyWindow),
 });
 export type ReplyRules = Static<typeof ReplyRules>;
