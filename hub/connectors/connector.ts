@@ -302,6 +302,15 @@ export interface Missing extends Pick<Retry, "code" | "detail"> {
   readonly result: "missing";
 }
 
+/** A person's names on the channel. Both are absent if the channel does not reveal them. */
+export interface ChannelProfile {
+  readonly result: "profile";
+  readonly name?: string | undefined;
+  readonly username?: string | undefined;
+  /** The account's owner must act, as for a missing permission. The hub reports it once, and pauses nothing. */
+  readonly problem?: string | undefined;
+}
+
 export interface Checked<Settings> {
   readonly result: "checked";
   /** Settings to store, such as a renewed token. */
@@ -385,6 +394,10 @@ export interface Connector<Settings = Record<string, unknown>> {
   /** @param last - the person's last message in this conversation */
   typing?(address: string, last: Message | undefined, account: Account<Settings>): Exchange<void>;
   download?(channelId: string, account: Account<Settings>): Exchange<Located | Missing | Retry | Rejected>;
+  /** Returns whether the `url` of a received file is the channel's own, so that the hub may load it for a model. */
+  isOwnFile?(url: string, account: Account<Settings>): boolean;
+  /** Asks for a person's name, for a channel whose events lack it. It runs in the background after they write. */
+  profile?(address: string, account: Account<Settings>): Exchange<ChannelProfile | Retry>;
   /** Runs when the account is saved or the hub starts, and then daily. It renews tokens and subscriptions. */
   check?(account: Account<Settings>): Exchange<Checked<Settings> | Retry>;
   /** Asks the channel about the setup of the account, for `concord hub account test`. It must change nothing. */

@@ -59,7 +59,7 @@ export function describeFile(file: Pick<MessageFile, "name" | "type" | "url">): 
   const linked = nameInUrl(file.url ?? "");
   const given = textOf(file.type?.split(";")[0]?.trim().toLowerCase().replace("image/jpg", "image/jpeg"));
   const guessed = typeOfName(file.name ?? "") ?? typeOfName(linked) ?? UNKNOWN_TYPE;
-  const type = given === undefined || given === UNKNOWN_TYPE ? guessed : given;
+  const type = given === undefined || given === UNKNOWN_TYPE || given.endsWith("/*") ? guessed : given;
   const extension = type === UNKNOWN_TYPE ? null : mime.getExtension(type);
   const name = textOf(file.name) ?? textOf(linked) ?? (extension === null ? "file" : `file.${extension}`);
   const kind = (["image", "audio", "video"] as const).find((each) => type.startsWith(`${each}/`)) ?? "document";

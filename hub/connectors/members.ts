@@ -24,6 +24,8 @@ const ADDED: Readonly<
   optsOutOfMarketing: "0.4.0 boolean",
   closedWindowAdvice: "0.5.0 string",
   replyRules: "0.5.0",
+  isOwnFile: "0.5.0",
+  profile: "0.5.0 step",
 };
 
 /**

@@ -30,6 +30,7 @@ import { type Context, type Pointer, rowFor } from "./context.ts";
 import { Diagnoses } from "./accounts/diagnosis.ts";
 import { AddressResolver } from "./accounts/address-resolver.ts";
 import { Downloads } from "./receive/downloads.ts";
+import { Profiles } from "./receive/profiles.ts";
 import { Refusals } from "./refusals.ts";
 import { OTHER_HUBS_MS, type Times, timesWith } from "./times.ts";
 import { type EndpointHealth, Endpoints } from "./webhooks/endpoints.ts";
@@ -94,6 +95,7 @@ export class Delivery {
   readonly #sender: Sender;
   readonly #inbox: Inbox;
   readonly #downloads: Downloads;
+  readonly #profiles: Profiles;
   readonly #shared: SharedHistories;
   readonly #restoreScan: RestoreScan;
   readonly #eraser: DeliveryEraser;
@@ -127,6 +129,7 @@ export class Delivery {
     this.campaigns = new Campaigns(context, (id) => this.#sender.campaignChanged(id));
     this.#inbox = new Inbox(context, this.#sender);
     this.#downloads = new Downloads(context);
+    this.#profiles = new Profiles(context);
     this.diagnoses = new Diagnoses(context);
     this.names = new Names(context.engine, context.accounts, context.resolver);
     const shared = (this.#shared = new SharedHistories(context));
@@ -336,7 +339,7 @@ export class Delivery {
     this.turns.stop();
     this.#keepers.dispose();
     const timer = setTimeout(() => this.#aborting.abort(), times.graceMs);
-    await Promise.all([this.accounts.upkeep.close(), queues.stop(), this.#background]);
+    await Promise.all([this.accounts.upkeep.close(), queues.stop(), this.#profiles.stop(), this.#background]);
     clearTimeout(timer);
     this.#aborting.abort();
     await this.#logged("last checkpoint of the queues", () => backlogs.close());
@@ -346,7 +349,9 @@ export class Delivery {
   #consume(item: AnyFeedItem): void {
     if (isAboutMessage(item)) this.#found(item);
     this.webhooks.consume(item);
-    if (isAboutMessage(item)) noteFailure(this.#context, item);
+    if (!isAboutMessage(item)) return;
+    noteFailure(this.#context, item);
+    this.#profiles.consume(item);
   }
 
   /**
@@ -372,6 +377,7 @@ export class Delivery {
 
   #accountChanged(name: string): void {
     this.#paces.forget(name);
+    this.#profiles.accountChanged(name);
     for (const kind of ["send", "download"]) this.#context.queues.find(`${kind}/${name}`)?.reset();
     if (this.accounts.find(name) !== undefined) return;
     this.#sender.accountRemoved(name);

@@ -49,6 +49,13 @@ export function graph(settings: GraphSettings, path: string, body?: Pick<HttpReq
   return { method: body ? "POST" : "GET", url: `${settings.apiUrl}/${path}`, headers: bearer(settings), ...body };
 }
 
+/** Returns whether a link leads to the API's own host, or to one of Meta's `hosts` over TLS. */
+export function isAtMeta(link: string, hosts: RegExp, { apiUrl }: GraphSettings): boolean {
+  const { protocol, hostname = "" } = URL.parse(link) ?? {};
+  const api = new URL(apiUrl);
+  return (hostname === api.hostname && protocol === api.protocol) || (protocol === "https:" && hosts.test(hostname));
+}
+
 const digestOf = (text: string) => hash("sha256", text, "buffer");
 /** Compares two secrets by their digests, which takes the same time for every length and content. */
 const isSame = (given: string, expected: string) => timingSafeEqual(digestOf(given), digestOf(expected));

@@ -49,7 +49,7 @@ interface Run {
   account: ActiveAccount;
   cursor?: Cursor | undefined;
   readonly stop: AbortController;
-  readonly problems: Map<Step | "notice", Condition & { readonly untilMs?: number }>;
+  readonly problems: Map<Step | Condition["state"], Condition & { readonly untilMs?: number }>;
 }
 
 /** Polls and checks accounts in the background. The name of an account decides which hub does that. */
@@ -105,8 +105,8 @@ export class Upkeep implements Keeper {
   }
 
   /** Shows a problem that the channel has reported, for a day or until the account is saved. */
-  note(name: string, problem: string): void {
-    this.#runs.get(name)?.problems.set("notice", { state: "attention", problem, untilMs: performance.now() + DAY_MS });
+  note(name: string, problem: string, state: Condition["state"] = "attention"): void {
+    this.#runs.get(name)?.problems.set(state, { state, problem, untilMs: performance.now() + DAY_MS });
   }
 
   problems(name: string): Condition[] {

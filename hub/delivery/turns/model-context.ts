@@ -16,6 +16,7 @@ import {
 } from "../../history/internal.ts";
 import { Lanes } from "../../load/lanes.ts";
 import { type Context, rowFor } from "../context.ts";
+import { fetchPicture, pictureLinksOf, pictureTypeOf } from "../receive/linked-pictures.ts";
 import { TURN_LIMITS } from "../turn-limits.ts";
 import type { TurnContext } from "../turn-schema.ts";
 import { isPrivate } from "./grouping.ts";
@@ -29,8 +30,8 @@ import { covers, FALLBACK_SLOT, type Span, spanIn } from "./reply-ids.ts";
 const CONTEXT_CHARACTERS = 2 * 2 ** 20;
 /** Bounds the search in a conversation with many messages that a model does not see. */
 const SEARCHED_ROWS = 10_000;
-/** The formats that the common models accept. */
-const PICTURE_TYPE = /^image\/(jpeg|png|gif|webp)(?= ?;|$)/i;
+/** A context waits this long for all the pictures that only their channel has. */
+const LINKS_MS = 5000;
 /** Bounds the pictures that all contexts of this process load at once. */
 const LOADING = new Lanes(2 * TURN_LIMITS.picturesBytes);
 /** The person has not seen these messages, or not completely. */
@@ -182,10 +183,11 @@ async function isConfidential(
 
 /** Adds the texts and pictures, which any hub can load. If the pictures do not all fit, the newest are kept. */
 export async function contextOf(
-  { engine, accounts }: Context,
+  context: Context,
   given: readonly Selected[],
   hasPictures: boolean,
 ): Promise<TurnContext> {
+  const { accounts } = context;
   // Earlier releases did not store the text of a template.
   await accounts.templates.prepare(given.map(({ message }) => message));
   const selected = given.map((each) => ({
@@ -194,16 +196,26 @@ export async function contextOf(
     showsPictures: hasPictures && each.showsPictures,
   }));
   const files = selected.flatMap(({ message, showsPictures }) => (showsPictures ? (message.files ?? []) : []));
+  const links = selected.flatMap(({ message, showsPictures }) =>
+    showsPictures ? pictureLinksOf(context, message) : [],
+  );
   const fileBytes = Math.min(
     TURN_LIMITS.picturesBytes,
-    files.reduce((sum, { bytes = 0 }) => sum + bytes, 0),
+    files.reduce((sum, { bytes = 0 }) => sum + bytes, links.length * TURN_LIMITS.pictureBytes),
   );
-  if (fileBytes === 0) return loadContext(engine, selected);
-  await LOADING.enter("", fileBytes);
-  return loadContext(engine, selected).finally(() => LOADING.leave("", fileBytes));
+  if (fileBytes === 0) return loadContext(context, selected);
+  // The time includes the wait for other contexts, and a slow channel does not delay the stored pictures of others.
+  const [lane, deadline] = links.length > 0 ? ["links", AbortSignal.timeout(LINKS_MS)] : [""];
+  await LOADING.enter(lane, fileBytes);
+  return loadContext(context, selected, deadline).finally(() => LOADING.leave(lane, fileBytes));
 }
 
-async function loadContext(engine: Engine, selected: readonly Selected[]): Promise<TurnContext> {
+async function loadContext(
+  context: Context,
+  selected: readonly Selected[],
+  deadline?: AbortSignal,
+): Promise<TurnContext> {
+  const { engine } = context;
   const items: TurnContext["items"] = [];
   let [freeBytes, characters]: [number, number] = [TURN_LIMITS.picturesBytes, 0];
   for (const { message, showsPictures, turn } of selected) {
@@ -213,12 +225,19 @@ async function loadContext(engine: Engine, selected: readonly Selected[]): Promi
     if (role === "tool" || (isBlank && turn === undefined && message.status !== "received")) continue;
     const text = isBlank ? describeMessage(message) : words;
     const pictures: { type: string; data: string }[] = [];
-    for (const { id, type: given = "", bytes = Infinity } of showsPictures ? (message.files ?? []) : []) {
-      const type = PICTURE_TYPE.exec(given)?.[0].toLowerCase();
+    for (const { id, type: given, bytes = Infinity } of showsPictures ? (message.files ?? []) : []) {
+      const type = pictureTypeOf(given);
       if (id === undefined || type === undefined || bytes > Math.min(freeBytes, TURN_LIMITS.pictureBytes)) continue;
       freeBytes -= bytes;
       const data = await base64Of(engine, message.person, id);
       if (data !== undefined) pictures.push({ type, data });
+    }
+    for (const url of showsPictures ? pictureLinksOf(context, message) : []) {
+      if (deadline?.aborted !== false) break;
+      const picture = await fetchPicture(context, url, Math.min(freeBytes, TURN_LIMITS.pictureBytes), deadline);
+      if (picture === undefined) continue;
+      freeBytes -= picture.content.length;
+      pictures.push({ type: picture.type, data: picture.content.toString("base64") });
     }
     // In a group, the model must be able to tell the members apart.
     const { sender, senderName = sender, address, direction } = message;

@@ -108,8 +108,33 @@ function nativeNotes(message: Message, isAlone: boolean): string[] {
 const soundOf = ({ type = "" }: MessageFile): string | undefined =>
   type.startsWith("audio/ogg") ? "voice note" : type.startsWith("audio/") ? "audio" : undefined;
 
-const fileNote = (file: MessageFile): string =>
-  note("file", file.name ?? file.url ?? file.type ?? file.error ?? "unnamed", soundOf(file));
+/** Returns a message's files. Up to 0.4.0, only `native` said whether a link of Instagram is a picture or a video. */
+export function filesOf({ files = [], native }: Message): MessageFile[] {
+  const { attachments } = itemOf(native);
+  if (!Array.isArray(attachments)) return files;
+  return files.map((file) => {
+    const own: unknown = attachments.find((each) => fieldsOf(fieldsOf(each)["payload"])["url"] === file.url);
+    const kind = ["image", "audio", "video"].find((each) => each === fieldsOf(own)["type"]);
+    return file.url === undefined || kind === undefined ? file : { type: `${kind}/*`, ...file };
+  });
+}
+
+/** The words for the files of which only the kind is known. Their links are signed, long and useless to a reader. */
+const KIND_WORDS = new Map([
+  ["image/*", "photo"],
+  ["audio/*", "audio"],
+  ["video/*", "video"],
+]);
+
+function fileNote(file: MessageFile): string {
+  const kind = file.name === undefined ? KIND_WORDS.get(file.type ?? "") : undefined;
+  if (kind !== undefined) return note(kind);
+  return note("file", file.name ?? file.url ?? file.type ?? file.error ?? "unnamed", soundOf(file));
+}
+
+/** Leaves out the file of a shared post or story, which `links` describes. */
+const unlinkedFilesOf = (message: Message): MessageFile[] =>
+  filesOf(message).filter(({ url }) => url === undefined || message.links?.some((link) => link.url === url) !== true);
 
 function filePreview(file: MessageFile): string {
   const kind = file.type?.startsWith("image/") === true ? "photo" : soundOf(file);
@@ -128,10 +153,10 @@ const orderLine = ({ id, quantity = 1, price, currency }: OrderItem): string =>
  * @param shown - the fields that the caller presents in its own way
  */
 export function notesOf(message: Message, shown: readonly (keyof Message)[] = []): string[] {
-  const { files = [], location, template, reaction, choice, choices, order, form, contacts = [], links = [] } = message;
+  const { location, template, reaction, choice, choices, order, form, contacts = [], links = [] } = message;
   const values = message.templateText === undefined ? Object.values<string>(template?.values ?? {}) : [];
   const byField: Partial<Record<keyof Message, string[] | undefined>> = {
-    files: files.map(fileNote),
+    files: unlinkedFilesOf(message).map(fileNote),
     location: location && [note("location", location.name, location.address, location.latitude, location.longitude)],
     template: template && [note("template", template.name, values.join(", "))],
     reaction: reaction === undefined ? [] : [reaction === "" ? note("reaction removed") : note("reaction", reaction)],
@@ -189,7 +214,7 @@ function wordlessNote({ status, content }: Message): string {
 /** Describes a message in one short line, without its quote. */
 export function previewOf(message: Message): string {
   const text = textOf(message);
-  const files = (message.files ?? []).map(filePreview);
+  const files = unlinkedFilesOf(message).map(filePreview);
   const notes = notesOf(message, text === "" ? ["files"] : ["files", "choice", "choices", "template"]);
   const words = [text, ...files, ...notes].join(" ").trim();
   return lineOf(words === "" ? wordlessNote(message) : words, LIMITS.preview);

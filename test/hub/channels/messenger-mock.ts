@@ -19,6 +19,10 @@ export class MockMessenger extends MockGraph {
   readonly closedWeeks = new Set<string>();
   /** Meta has approved the app for the tag HUMAN_AGENT. */
   hasHumanAgent = true;
+  /** The profiles of people who have written. Meta has none for an account that was created with a phone number. */
+  readonly profiles = new Map<string, { name?: string | null; username?: string }>();
+  /** The app may read profiles. */
+  hasProfileAccess = true;
   protected readonly object: string = "page";
 
   constructor(id = "100000000000011") {
@@ -62,6 +66,7 @@ export class MockMessenger extends MockGraph {
 
   protected route(request: MockRequest, path: string): MockResponse | undefined {
     if (path === `${this.id}/messages`) return this.#send(request);
+    if (request.method === "GET" && /^\d+$/.test(path)) return this.#profile(path, request);
     if (path !== `${this.id}/message_attachments` || !request.files["filedata"]) return undefined;
     const id = this.newId("5000");
     this.media.set(id, request.files["filedata"]);
@@ -75,6 +80,15 @@ export class MockMessenger extends MockGraph {
 
   protected rateLimited(): MockResponse {
     return graphError(613);
+  }
+
+  #profile(id: string, { query }: MockRequest): MockResponse {
+    const [fields, isPage] = [query.get("fields")?.split(",") ?? [], this.object === "page"];
+    if (isPage && fields.includes("username")) return graphError(100);
+    if (!this.hasProfileAccess) return isPage ? graphError(100, 33) : graphError(200, undefined, 403);
+    const profile = this.profiles.get(id);
+    if (profile === undefined) return isPage ? graphError(100, 2018218) : graphError(230, undefined, 500);
+    return { json: { id, ...Object.fromEntries(Object.entries(profile).filter(([name]) => fields.includes(name))) } };
   }
 
   #send(request: MockRequest): MockResponse {

@@ -153,7 +153,10 @@ test("Instagram's media stay links, and an unsent message leaves nothing behind"
     attachments: ["story_mention", "image"].map((type) => ({ type, payload: { url: url + type } })),
   };
   await hub.deliver(mock.message(ANN, content, "m_1"));
-  expect((await hub.messages())[0]?.files).toEqual([{ url: `${url}story_mention` }, { url: `${url}image` }]);
+  expect((await hub.messages())[0]?.files).toEqual([
+    { url: `${url}story_mention` },
+    { url: `${url}image`, type: "image/*" },
+  ]);
   await hub.deliver(mock.event(ANN, { message_edit: { mid: "m_1", text: "private correction" } }));
   await hub.deliver(mock.event(ANN, { message: { mid: "m_2", ...content } }, "standby"));
   await hub.engine.flush();

@@ -2,15 +2,19 @@ import { expect, onTestFinished } from "vitest";
 import { TIMES } from "../../../hub/delivery/times.ts";
 import { openDelivery, started } from "../../support/hub/delivery.ts";
 import { TestHistory } from "../../support/hub/history.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { allMessages } from "./expected.ts";
 import type { MockGraph } from "./meta-mock.ts";
 
 /** Starts the mock and a hub with its account `shop`, until the test ends. The hub can restart on the same data. */
-export async function startWith<Mock extends MockGraph>(mock: Mock, settings: object = {}) {
+export async function startWith<Mock extends MockGraph>(mock: Mock, settings: object = {}, logger = SILENT_LOGGER) {
   const history = await TestHistory.open();
   const open = async () => {
     const { engine, store } = history;
-    return { engine, delivery: await openDelivery(engine, store, { testing: { ...TIMES, retryMs: 5, graceMs: 0 } }) };
+    return {
+      engine,
+      delivery: await openDelivery(engine, store, { logger, testing: { ...TIMES, retryMs: 5, graceMs: 0 } }),
+    };
   };
   const hub = {
     ...(await open()),

@@ -28,7 +28,10 @@ function filesOf(attachment: unknown, platform: Platform): IncomingFile[] {
   const type = textAt(attachment, "type") ?? "";
   const url = textAt(attachment, "payload", "url") ?? textAt(attachment, "payload", "story_media_url");
   if (url === undefined || NO_FILES.includes(type)) return [];
-  return [platform === "Messenger" && DOWNLOADED.includes(type) ? { channelId: url } : { url }];
+  if (platform === "Messenger" && DOWNLOADED.includes(type)) return [{ channelId: url }];
+  // Meta names the kind of a file, but not its format.
+  const kind = type === "sticker" ? "image" : type;
+  return [["image", "audio", "video"].includes(kind) ? { url, type: `${kind}/*` } : { url }];
 }
 
 /** Returns the pages, posts, stories and products that an attachment shares. */

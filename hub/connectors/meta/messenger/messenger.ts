@@ -13,6 +13,7 @@ import {
   type GraphSettings,
   graphSettings,
   introduced,
+  isAtMeta,
   NO_ORIGINAL,
   problemOfCheck,
   readDelivery,
@@ -22,6 +23,7 @@ import {
 import { textRuleOf } from "../text.ts";
 import { type Platform, readMessengerEntry } from "./events.ts";
 import { FILES, messengerParts, type Part } from "./parts.ts";
+import { profileOf } from "./profile.ts";
 
 // Connectors for Messenger and Instagram, which share the Send API.
 
@@ -33,6 +35,7 @@ interface Sender {
   readonly settings: SendSettings;
 }
 
+const FILE_HOSTS = /\.(fbsbx\.com|fbcdn\.net|cdninstagram\.com)$/;
 const DAY_MS = 86_400_000;
 const HUMAN_AGENT = { messaging_type: "MESSAGE_TAG", tag: "HUMAN_AGENT" };
 const humanAgent = Type.Optional(
@@ -138,6 +141,8 @@ function sendApi<Settings extends SendSettings>(platform: Platform, idOf: (setti
     validate: (draft) => void messengerParts(draft, platform),
     send: (message, { settings }) => send(message, { platform, id: idOf(settings), settings }),
     receive: (hook) => readDelivery(hook, (entry) => readMessengerEntry(entry, platform)),
+    isOwnFile: (url, { settings }) => isAtMeta(url, FILE_HOSTS, settings),
+    profile: (address, { settings }) => profileOf(address, settings, platform),
     diagnose(account) {
       const [id, permission] = [idOf(account.settings), platform === "Messenger" ? "pages_messaging" : undefined];
       return diagnose(account, { id, subscriptionId: id, permission, errors: MESSENGER_ERRORS });

@@ -1,15 +1,12 @@
 import type { Exchange, Located, Missing, Retry } from "../../connector.ts";
 import { failureOf, problemOf, WHATSAPP_ERRORS } from "../errors.ts";
 import { numberAt, textAt, valueAt } from "../fields.ts";
-import { bearer, graph, type GraphSettings, incomplete } from "../graph.ts";
+import { bearer, graph, type GraphSettings, incomplete, isAtMeta } from "../graph.ts";
 
 /** In a lookup, this code concerns the file and not the account. */
 const UNKNOWN_OBJECT = "100";
+/** Only these hosts and the API's own get the token with a download. */
 const MEDIA_HOSTS = /\.(fbsbx\.com|facebook\.com|fbcdn\.net|whatsapp\.net)$/;
-
-/** Returns whether a download may include the token, which is sent only to the API's own host, or to Meta over TLS. */
-const mayGetToken = ({ protocol, hostname }: URL, api: URL): boolean =>
-  (hostname === api.hostname && protocol === api.protocol) || (protocol === "https:" && MEDIA_HOSTS.test(hostname));
 
 /** A link expires after 5 minutes, so every attempt looks up a new one. A link in a webhook is never used. */
 export function* locateMedia(id: string, settings: GraphSettings): Exchange<Located | Missing | Retry> {
@@ -23,7 +20,7 @@ export function* locateMedia(id: string, settings: GraphSettings): Exchange<Loca
   const { json } = response;
   const link = URL.parse(textAt(json, "url") ?? "");
   if (problem || link === null) return problem ?? incomplete("url");
-  const headers = mayGetToken(link, new URL(settings.apiUrl)) ? bearer(settings) : {};
+  const headers = isAtMeta(link.href, MEDIA_HOSTS, settings) ? bearer(settings) : {};
   return {
     result: "located",
     request: { method: "GET", url: link.href, headers },
