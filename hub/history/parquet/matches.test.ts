@@ -12,13 +12,14 @@ test.each([
   ["ΟΔΟΣ", "η οδός μου", "οδός"],
   ["注文", "私の注文はどこ", "注文"],
   ["ann@example.com", "Write to\nAnn@Example.com", "Ann@Example.com"],
+  ["b", "a\u00a0b é", "b"],
   ["👍", "ok👍!", "👍"],
   ["(a+", "a+b", "a"],
 ])("%j finds %j", (query, text, match) => {
   const search = new TextSearch(query);
   const excerpt = search.excerptOf(text)!;
   expect(excerpt.match).toBe(match);
-  expect(excerpt.before + excerpt.match + excerpt.after).toBe(text.replace("\n", " "));
+  expect(excerpt.before + excerpt.match + excerpt.after).toBe(text.replace(/\s/g, " "));
   expect(search.mayMatch(JSON.stringify({ text }))).toBe(true);
 });
 

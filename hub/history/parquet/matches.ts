@@ -117,8 +117,7 @@ function offsetOf(text: string, offset: number): number {
   let low = 0;
   for (let high = text.length; low < high;) {
     const middle = Math.ceil((low + high) / 2);
-    // The dot keeps a space at the end from being trimmed.
-    if (folded(`${text.slice(0, middle)}.`).length - 1 <= offset) low = middle;
+    if (folded(text.slice(0, middle)).length <= offset) low = middle;
     else high = middle - 1;
   }
   return low;
