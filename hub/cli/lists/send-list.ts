@@ -29,7 +29,8 @@ export interface ListFlags extends ClientFlags {
   readonly yes?: boolean;
 }
 
-const CLOSED_WINDOW = "has an open reply window at that time, so the messages would fail. Send a template";
+const CLOSED_WINDOW =
+  "has an open reply window at that time, so the messages would fail. Send a template on WhatsApp, or wait until they write";
 const BAR_WIDTH = 20;
 /** A real send first checks this many recipients, to find what affects all of them. */
 const SAMPLE = 20;
