@@ -14,7 +14,7 @@ import type {
   Rejected,
   Retry,
 } from "../connector.ts";
-import { checkLimit, describeFile, fieldsOf, MB } from "../content.ts";
+import { describeFile, fieldsOf, MB } from "../content.ts";
 import { inParts } from "../hook-parts.ts";
 import { type ErrorTable, isInvalidToken, problemOf } from "./errors.ts";
 import { listAt, textAt, valueAt } from "./fields.ts";
@@ -112,7 +112,10 @@ export function checkFile(channel: string, file: MessageFile, kind: string, limi
   const what = `The ${kind} ${JSON.stringify(describeFile(file).name)}`;
   if (file.bytes === 0)
     throw invalidArgument(`${what} is empty, which ${channel} rejects. Upload it again with its content`);
-  checkLimit(`${channel} (${limit / MB} MB)`, what, file.bytes ?? 0, limit, "bytes");
+  if ((file.bytes ?? 0) > limit)
+    throw invalidArgument(
+      `${what} has ${file.bytes} bytes, but ${channel} (${limit / MB} MB) allows at most ${limit}. Send a smaller file`,
+    );
   if (file.id === undefined && !/^https?:$/.test(URL.parse(file.url ?? "")?.protocol ?? ""))
     throw invalidArgument(`${what} has no HTTP or HTTPS URL, so ${channel} cannot fetch it. Upload it instead`);
 }
