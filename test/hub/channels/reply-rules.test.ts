@@ -47,7 +47,12 @@ test("WhatsApp advises a template, and hides the window from a caller who may no
   const to = { account: "shop", to: "+1 555 555 0101" };
   const window = { isOpen: false, step: "template", advice: expect.stringContaining("Send a template") };
   expect((await forecasts.replyRules(to, () => true)).window).toEqual(window);
-  expect(Object.keys(await forecasts.replyRules(to, () => false))).toEqual(["text", "caption", "files"]);
+  expect(Object.keys(await forecasts.replyRules(to, () => false))).toEqual([
+    "text",
+    "caption",
+    "files",
+    "hasTemplates",
+  ]);
   expect(await forecasts.replyRules({ account: "sandbox", to: "ann" }, () => true)).toEqual({});
 });
 
