@@ -33,6 +33,13 @@ export function storedFile({ first, last }: Range, changed: number): StoredFile 
   return { name: `${first}-${last}-${changed}.parquet`, first, last, changed, isLost: false };
 }
 
+/** Returns undefined for a name that is not that of a file of messages. */
+export function fileNamed(name: string): StoredFile | undefined {
+  const [, first, last, changed, lost] = NAME.exec(name) ?? [];
+  if (first === undefined) return undefined;
+  return { name, first: Number(first), last: Number(last), changed: Number(changed), isLost: lost !== undefined };
+}
+
 export const overlaps = (a: Range, b: Range): boolean => a.first <= b.last && b.first <= a.last;
 const length = ({ first, last }: Range): number => last - first + 1;
 
@@ -50,11 +57,7 @@ export function resolveFiles(
   const missing = expected.filter(
     (name) => ![name, `${name}.lost`, `_${name}.lost`].some((each) => names.includes(each)),
   );
-  const all = [...names, ...missing].flatMap((name) => {
-    const [, first, last, changed, lost] = NAME.exec(name) ?? [];
-    const file = { name, first: Number(first), last: Number(last), changed: Number(changed) };
-    return first === undefined ? [] : [{ ...file, isLost: lost !== undefined }];
-  });
+  const all = [...names, ...missing].flatMap((name) => fileNamed(name) ?? []);
   all.sort((a, b) => b.changed - a.changed || length(b) - length(a) || Number(a.isLost) - Number(b.isLost));
   const isConfirmed = ({ name }: StoredFile): boolean => !unconfirmed.includes(name);
   const others = counting(all.filter(isConfirmed));

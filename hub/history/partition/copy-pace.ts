@@ -2,9 +2,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import { within } from "../../../common/timers.ts";
 import { fitted } from "../../load/memory.ts";
-import type { FlushControl } from "./flush-control.ts";
 import type { Partition } from "./partition.ts";
-import type { LoadedPeople } from "./loaded-people.ts";
+import type { FlushControl, LoadedPeople } from "./loaded-people.ts";
 import type { Person } from "./person.ts";
 import { startOf } from "./positions.ts";
 
@@ -69,7 +68,7 @@ export class CopyPace {
     const people = [...partition.retaining].filter(({ tail }) => tail.copies.length === 0);
     await within(
       FLUSH_WAIT_MS,
-      mapInParallel(people, (person) => this.#flusher().flush(person)),
+      mapInParallel(people, ({ pseudonym }) => this.#flusher().flush({ partition, pseudonym })),
     );
   }
 

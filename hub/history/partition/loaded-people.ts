@@ -4,13 +4,28 @@ import { within } from "../../../common/timers.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import { Partition } from "./partition.ts";
-import type { Person } from "./person.ts";
+import { Person } from "./person.ts";
 import type { Services } from "./services.ts";
 
 /** A handover waits this long for running writes. Those that come later cannot harm the next owner. */
 const HANDOVER_MS = 2000;
 
 export const closedError = (): ConcordError => new ConcordError("CONCORD_STOPPED", "The history is closed");
+
+/** The part of the `Flusher` that writes use. It moves their changes into files. */
+export interface FlushControl {
+  /** Returns whether a partition has so many unflushed changes that writes must call `admit`. */
+  isBehind(partition: Partition, pseudonym?: string): boolean;
+  /** Resolves when a write may go ahead. */
+  admit(partition: Partition, pseudonym?: string, isBulk?: boolean): Promise<void>;
+  /**
+   * Starts a flush if the write has made one due.
+   *
+   * @param isAlone - the write is small, its caller waits for the sync, and no other work is running
+   */
+  afterWrite(person: Person, isAlone?: boolean): void;
+  flush(person: Pick<Person, "partition" | "pseudonym">): Promise<void>;
+}
 
 interface Slot {
   readonly claim: Claim;
@@ -131,7 +146,8 @@ export class LoadedPeople {
     this.#slots.delete(number);
     this.services.feeds.delete(number);
     if (partition === undefined) return;
-    if (partition.isRunning) for (const person of partition.retaining) person.recordSending();
+    for (const person of partition.isRunning ? partition.retaining : [])
+      if (person instanceof Person) person.recordSending();
     const stopped = Promise.allSettled([partition.stop(movedError()), partition.writer.durable]);
     await within(HANDOVER_MS, stopped);
   }

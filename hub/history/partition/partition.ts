@@ -1,6 +1,7 @@
 import { LRUCache } from "lru-cache";
 import { op } from "../../../node/client/store/operations.ts";
 import type { PutOperation } from "../../../node/contract/operations.ts";
+import { invariant } from "../../../common/assert.ts";
 import { InFlight } from "../../../common/in-flight.ts";
 import { ConcordError, isStoreFull } from "../../../common/errors.ts";
 import { type Claim, movedError, writeAsOwner } from "../../cluster/ownership.ts";
@@ -13,7 +14,8 @@ import { probeWrites } from "../../load/space.ts";
 import type { AnyFeedItem, JournalListener } from "./listeners.ts";
 import { UnconfirmedMerges } from "./unconfirmed-merges.ts";
 import { ignore, Mutex } from "../../../common/concurrency.ts";
-import { Person, type RecoveredRecord } from "./person.ts";
+import { DORMANCY, Dormant, type RecoveredRecord } from "./dormant.ts";
+import { Person } from "./person.ts";
 import { feedPositionOf, holdForFeed, partitionName, putStart, startOf } from "./positions.ts";
 import { ReadAhead } from "./read-ahead.ts";
 import type { Services } from "./services.ts";
@@ -38,10 +40,6 @@ export class Partition {
   readonly writer: JournalWriter;
   readonly readAhead: ReadAhead;
   readonly fileStates = new FileStates(this);
-  /** The people who need journal entries, roughly from the oldest entry to the newest. */
-  readonly retaining = new Set<Person>();
-  /** Those among them with changes that no flush has picked up. */
-  readonly #waiting = new Set<Person>();
   /** The pseudonyms of the people who have changed since the roster last read them. */
   readonly outdated = new Set<string>();
   /** Whether the saved activities include every change that has left the journal. See `confirmActivities`. */
@@ -51,8 +49,18 @@ export class Partition {
   /** The total size of the records so far, excluding repeats, which another flush would only write again. */
   newBytes: number;
   readonly #name: string;
+  /** The people who are in use, or who wait for a flush and cannot shrink. */
   readonly #active = new Map<string, Person>();
+  /** The unused people who have nothing to flush. */
   readonly #idle: LRUCache<string, Person>;
+  /** The unused people who wait for a flush. They shrink when they are evicted. */
+  readonly #resting: LRUCache<string, Person>;
+  readonly #retaining = new Map<string, Person | Dormant>();
+  /** The people with changes that no flush has picked up, except the dormant ones. */
+  readonly #waiting = new Set<Person>();
+  #dormant = 0;
+  /** The highest value of `#dormant` since it was last 0. */
+  #dormantPeak = 0;
   /** The events in each entry that is not durable yet, which save the feed decrypting it. */
   readonly #unconfirmed = new InFlight<number, AnyFeedItem[]>();
   readonly #fileWork = new Set<Promise<unknown>>();
@@ -71,6 +79,12 @@ export class Partition {
     const { ownership } = services.hubs;
     const expected = Math.ceil(ownership.partitions / Math.max(1, ownership.hubs().length));
     this.#idle = new LRUCache({ max: Math.ceil(IDLE_PEOPLE / expected) });
+    this.#resting = new LRUCache({
+      max: Math.ceil(fitted(DORMANCY.loadedPeople) / expected),
+      dispose: (person, _, reason) => {
+        if (reason === "evict") this.#shrink(person);
+      },
+    });
     this.readAhead = new ReadAhead(expected);
     this.writer = new JournalWriter(services.journal, this.#name, end, {
       appended: (at, entry) => {
@@ -104,10 +118,16 @@ export class Partition {
         "CONCORD_STORAGE_DAMAGED",
         `The journal partition ${name} ends at ${end}, but the store has read it up to ${start}. Check that the journal is the right one`,
       );
-    const records: (JournalPoint & { readonly record: Buffer })[] = [];
+    const recovered = new Map<string, Dormant>();
     let offset = 0;
     for await (const { at, entry } of start < end ? services.journal.read(name, start, NEVER) : []) {
-      for (const record of recordsOf(entry)) records.push({ at, offset, record });
+      // The time 0 makes the flush due at once.
+      const needs = { at, offset, newBytes: offset, timeMs: 0 };
+      for (const record of recordsOf(entry)) {
+        const { pseudonym, personId, encrypted } = partsOf(record);
+        if (!recovered.has(pseudonym)) recovered.set(pseudonym, new Dormant(pseudonym, needs));
+        recovered.get(pseudonym)?.recovered?.push({ personId, encrypted });
+      }
       offset += entry.length;
       if (at >= end - 1) break;
     }
@@ -116,16 +136,13 @@ export class Partition {
     partition.mayBeFull = wasFull;
     // The claim's roster stays valid, except for the people whose changes may have been lost.
     if (former !== undefined)
-      for (const pseudonym of [...former.outdated, ...former.#active.keys()]) partition.outdated.add(pseudonym);
+      for (const pseudonym of [...former.outdated, ...former.#active.keys(), ...former.#retaining.keys()])
+        partition.outdated.add(pseudonym);
     // An append whose outcome was unknown may have added an entry.
     partition.#feed?.extend(end);
-    for (const { record, ...point } of records) {
-      const { pseudonym, ...recovered } = partsOf(record);
-      const person = partition.#activate(pseudonym);
-      person.recovered?.push(recovered);
-      // The time 0 makes the flush due at once.
-      person.needs ??= { ...point, newBytes: point.offset, timeMs: 0 };
-      partition.changed(person);
+    for (const dormant of recovered.values()) {
+      partition.#putDormant(dormant);
+      partition.outdated.add(dormant.pseudonym);
     }
     return partition;
   }
@@ -139,7 +156,16 @@ export class Partition {
   }
 
   get cachedPeople(): number {
-    return this.#active.size + this.#idle.size;
+    return this.#active.size + this.#idle.size + this.#resting.size;
+  }
+
+  /** The people who need journal entries, roughly from the oldest entry to the newest. */
+  get retaining(): MapIterator<Person | Dormant> {
+    return this.#retaining.values();
+  }
+
+  get retainingPeople(): number {
+    return this.#retaining.size;
   }
 
   /** The size of the entries that are still needed. */
@@ -148,26 +174,38 @@ export class Partition {
     return this.writer.offset - (oldest?.needs?.offset ?? this.writer.offset);
   }
 
-  /** Above 1, the oldest people must be flushed early. */
+  /** Above 1, the first people in `pressing` must be flushed early. */
   get pressure(): number {
-    const byPeople = (this.#waiting.size / WAITING_PEOPLE) * this.services.hubs.ownership.claims.size;
-    return Math.max(byPeople, this.journalPressure);
+    const byDormant = (this.#dormant / fitted(DORMANCY.people)) * this.services.hubs.ownership.claims.size;
+    return Math.max(this.#loadedPressure, byDormant, this.journalPressure);
+  }
+
+  /** The people whose flushes lower the pressure, oldest first. */
+  get pressing(): Iterable<Person | Dormant> {
+    return this.#loadedPressure < this.pressure ? this.retaining : this.#waiting;
+  }
+
+  get #loadedPressure(): number {
+    return (this.#waiting.size / WAITING_PEOPLE) * this.services.hubs.ownership.claims.size;
   }
 
   /** The part of the pressure that comes from the size of the journal. */
   get journalPressure(): number {
     const { space, hubs } = this.services;
+    const { size } = hubs.ownership.claims;
     const [oldest] = this.retaining;
+    // The allowance follows the peak, or flushing a dormant person could raise the pressure.
+    const allowance = Math.min(DORMANCY.journalBytesOfPerson * this.#dormantPeak, fitted(DORMANCY.journalBytes) / size);
     const share = Math.max(
-      this.journalBytes / fitted(JOURNAL_BYTES),
+      (this.journalBytes - allowance) / fitted(JOURNAL_BYTES),
       (this.newBytes - (oldest?.needs?.newBytes ?? this.newBytes)) / space.journalBytes,
     );
-    return share * hubs.ownership.claims.size;
+    return share * size;
   }
 
   /** Returns the pressure that a write would add to. A person who waits for a flush already adds only to the journal. */
-  pressureFor(person: Person | undefined): number {
-    return person !== undefined && this.#waiting.has(person) ? this.journalPressure : this.pressure;
+  pressureFor(pseudonym: string | undefined): number {
+    return pseudonym !== undefined && this.#retaining.has(pseudonym) ? this.journalPressure : this.pressure;
   }
 
   checkRunning(): void {
@@ -198,19 +236,22 @@ export class Partition {
 
   /** Returns false if the person's key entry and files have all of their changes, and nothing is about to change them. */
   has(pseudonym: string): boolean {
-    return this.peek(pseudonym) !== undefined;
+    return this.peek(pseudonym) !== undefined || (this.isRunning && this.#retaining.has(pseudonym));
   }
 
-  /** Returns the person if they are in memory. */
+  /** Returns the person if they are in memory and not dormant. */
   peek(pseudonym: string): Person | undefined {
-    return this.isRunning ? (this.#active.get(pseudonym) ?? this.#idle.peek(pseudonym)) : undefined;
+    if (!this.isRunning) return undefined;
+    return this.#active.get(pseudonym) ?? this.#idle.peek(pseudonym) ?? this.#resting.peek(pseudonym);
   }
 
   release(person: Person): void {
     person.users -= 1;
-    if (person.users > 0 || person.needs !== undefined) return;
+    if (person.users > 0) return;
+    const isWaiting = person.needs !== undefined;
+    if (isWaiting && person.isLoaded && !person.isMereRecipient) return;
     this.#active.delete(person.pseudonym);
-    this.#idle.set(person.pseudonym, person);
+    (isWaiting ? this.#resting : this.#idle).set(person.pseudonym, person);
   }
 
   /** Adds a record to the journal. Pass its content as `change` if `changeIn` would return it. */
@@ -225,15 +266,16 @@ export class Partition {
   }
 
   changed(person: Person): void {
-    this.retaining.add(person);
+    this.#retaining.set(person.pseudonym, person);
     this.#waiting.add(person);
     this.outdated.add(person.pseudonym);
   }
 
   flushed(person: Person): void {
-    this.retaining.delete(person);
-    if (person.needs !== undefined) this.retaining.add(person);
-    if (person.waiting === 0) this.#waiting.delete(person);
+    this.#retaining.delete(person.pseudonym);
+    this.#waiting.delete(person);
+    if (person.needs !== undefined) this.#retaining.set(person.pseudonym, person);
+    if (person.waiting > 0) this.#waiting.add(person);
   }
 
   /** Runs work that changes files. A successor of this partition lists the files only when all such work has ended. */
@@ -319,10 +361,36 @@ export class Partition {
   #activate(pseudonym: string): Person {
     let person = this.#active.get(pseudonym);
     if (person !== undefined) return person;
-    person = this.#idle.get(pseudonym) ?? new Person(pseudonym, this);
-    this.#idle.delete(pseudonym);
+    person = this.#idle.get(pseudonym) ?? this.#resting.get(pseudonym) ?? this.#personFor(pseudonym);
+    if (!this.#idle.delete(pseudonym)) this.#resting.delete(pseudonym);
     this.#active.set(pseudonym, person);
     return person;
+  }
+
+  /** Returns the object for a person who has none. It takes their place if they are dormant. */
+  #personFor(pseudonym: string): Person {
+    const dormant = this.#retaining.get(pseudonym);
+    if (dormant === undefined) return new Person(pseudonym, this);
+    invariant(dormant instanceof Dormant, "A person who waits for a flush must stay in memory");
+    const former = dormant.shrunk?.former.deref();
+    const person = former instanceof Person ? former : new Person(pseudonym, this, dormant);
+    this.#retaining.set(pseudonym, person);
+    this.#waiting.add(person);
+    if ((this.#dormant -= 1) === 0) this.#dormantPeak = 0;
+    return person;
+  }
+
+  #shrink(person: Person): void {
+    // An older hub that took this partition over would stop its writes until it had flushed most dormant people.
+    if (person.isLoaded && !(person.isMereRecipient && this.services.hubs.supports("dormantPeople")))
+      return void this.#active.set(person.pseudonym, person);
+    this.#waiting.delete(person);
+    this.#putDormant(person.shrink());
+  }
+
+  #putDormant(dormant: Dormant): void {
+    this.#retaining.set(dormant.pseudonym, dormant);
+    this.#dormantPeak = Math.max(this.#dormantPeak, (this.#dormant += 1));
   }
 }
 

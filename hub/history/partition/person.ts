@@ -7,19 +7,17 @@ import type { Activity, FileState, Handling, PersonKey } from "../keys/keys.ts";
 import { ignore, Mutex } from "../../../common/concurrency.ts";
 import { ERASED, fileAt, resolveFiles, type StoredFile } from "../parquet/layout.ts";
 import { applyChange } from "./activity.ts";
+import { Dormant, type Need, pack, type State, unpack } from "./dormant.ts";
 import type { PersonListener } from "./listeners.ts";
+import { mayMention } from "./mentions.ts";
 import type { Partition } from "./partition.ts";
-import type { Row } from "../model/row.ts";
+import { isLive, type Row } from "../model/row.ts";
 import { type Change, JOURNAL_PURPOSE, type JournalRecord, rowFrom, STOPPED, Tail } from "./tail.ts";
 
 const NO_ACTIVITY = { messages: 0, changed: 0 } as const;
 const NO_TEXT = { offset: 0, text: "" } as const;
-
-/** A record that was in the journal when its partition was opened. */
-export interface RecoveredRecord {
-  readonly personId: string;
-  readonly encrypted: Uint8Array;
-}
+/** A tail with more than this is no longer that of a mere recipient. */
+const BULK_TAIL = { rows: 8, bytes: 16 * 1024 } as const;
 
 /**
  * One person's history in memory: the list of its files, and the tail that is newer than they are.
@@ -53,13 +51,13 @@ export class Person {
   readonly catchingUp = new Mutex();
   /** The operations and followers that keep this object in its partition. */
   users = 0;
-  /** The oldest journal entry that this person needs, and when that need began. */
-  needs: (JournalPoint & { readonly newBytes: number; readonly timeMs: number }) | undefined;
+  needs: Need | undefined;
   lastChangeMs = 0;
   /** The caller of the latest write. Its share of space also pays for what follows, such as statuses and copies. */
   payer: string | undefined;
-  /** Present until the person is loaded. */
-  recovered: RecoveredRecord[] | undefined = [];
+  isLoaded = false;
+  /** What the person is loaded from, if they wait for a flush. */
+  #dormant: Dormant | undefined;
   #needsAfterFlush: Person["needs"];
   #snapshotted = 0;
   #waiting = 0;
@@ -69,9 +67,19 @@ export class Person {
   #loading: Promise<void> | undefined;
   #cacheKey: string | undefined;
 
-  constructor(pseudonym: string, partition: Partition) {
+  constructor(pseudonym: string, partition: Partition, dormant?: Dormant) {
     this.pseudonym = pseudonym;
     this.partition = partition;
+    if (dormant === undefined) return;
+    this.#dormant = dormant;
+    this.needs = dormant.needs;
+    this.lastChangeMs = dormant.lastChangeMs;
+    this.#durable = dormant.shrunk?.durable ?? this.#durable;
+  }
+
+  /** See `Dormant.recovered`. */
+  get recovered(): Dormant["recovered"] {
+    return this.#dormant?.recovered;
   }
 
   /** Resolves when every change so far is durable, and rejects with the journal's error. */
@@ -84,9 +92,37 @@ export class Person {
     return this.#waiting;
   }
 
-  /** The number of messages with changes that are only in the journal. Before a replay, each record counts. */
+  /** See `Dormant.waitingMessages`. */
   get waitingMessages(): number {
-    return this.recovered?.length ?? this.tail.rows.size;
+    return this.#dormant?.waitingMessages ?? this.tail.rows.size;
+  }
+
+  /**
+   * Whether the person has little more than a bulk message to flush, and nothing that makes the flush pressing, such as
+   * old text that must leave the disk.
+   */
+  get isMereRecipient(): boolean {
+    const { rows, open, sending, copies, released } = this.tail;
+    if (rows.size > BULK_TAIL.rows || open.size + sending.size + copies.length + released.size > 0) return false;
+    let [hasBulk, bytes] = [false, 0];
+    for (const { json } of rows.values()) {
+      if ((bytes += json.length) > BULK_TAIL.bytes) return false;
+      hasBulk ||= json.includes('"bulk":true');
+    }
+    const isPlain = (row: Row): boolean => isLive(row) && !row.json.includes('"edited":') && !mayMention(row);
+    return (
+      hasBulk && !this.hasLeftovers && this.key?.profile === this.key?.savedProfile && rows.values().every(isPlain)
+    );
+  }
+
+  /** Returns a small replacement for a mere recipient, or for a person who could not be loaded. */
+  shrink(): Dormant {
+    if (this.#dormant !== undefined) return this.#dormant;
+    const { needs, files, tail, activity, payer } = this;
+    invariant(needs !== undefined && this.users === 0, "Only a person who waits and is not in use can shrink");
+    const bytes = pack({ personId: this.existingKey.id, files, tail, activity, waiting: this.#waiting, payer });
+    const shrunk = { bytes, messages: tail.rows.size, durable: this.#durable, former: new WeakRef(this) };
+    return new Dormant(this.pseudonym, needs, this.lastChangeMs, shrunk);
   }
 
   /** The number of the next change. It skips the numbers that may have been used before an erasure or a restore. */
@@ -118,10 +154,6 @@ export class Person {
     return this.#durable.then(check, check);
   }
 
-  get isLoaded(): boolean {
-    return this.recovered === undefined;
-  }
-
   load(): Promise<void> {
     return (this.#loading ??= this.#load().catch((error: unknown) => {
       this.#loading = undefined;
@@ -130,12 +162,33 @@ export class Person {
   }
 
   async #load(): Promise<void> {
-    const { keys, files, cleanup, erasures } = this.partition.services;
+    const key = await this.partition.services.keys.find(this.pseudonym);
+    const state = this.#dormant?.shrunk && unpack(this.#dormant.shrunk.bytes);
+    // With another id, the state belongs to a history that was erased.
+    if (key !== undefined && key.id === state?.personId) this.#resume(key, state);
+    else await this.#loadFromStorage(key);
+    this.#snapshotted = this.tail.changed;
+    if (this.activity.stale !== undefined) this.partition.outdated.add(this.pseudonym);
+    this.#dormant = undefined;
+    this.isLoaded = true;
+  }
+
+  #resume(key: PersonKey, { files, tail, activity, waiting, payer }: State): void {
+    this.key = key;
+    this.files = files;
+    this.tail = tail;
+    this.activity = activity;
+    this.keptActivity = key.fileState?.activity;
+    this.#waiting = waiting;
+    this.payer = payer;
+  }
+
+  async #loadFromStorage(key: PersonKey | undefined): Promise<void> {
+    const { files, cleanup, erasures } = this.partition.services;
     const { fileStates } = this.partition;
-    const key = await keys.find(this.pseudonym);
     const names = key === undefined ? [] : await files.list(key);
     // A flush that was killed may not have synced the folder, and the file state and the journal are about to rely on it.
-    if (key !== undefined && names.length > 0 && this.recovered?.length !== 0) await files.sync(key);
+    if (key !== undefined && names.length > 0 && this.recovered !== undefined) await files.sync(key);
     if (key !== undefined && names.includes(ERASED)) {
       // A restore has brought back the key of a person who was removed.
       await erasures.deleteMarked(this, key);
@@ -147,14 +200,11 @@ export class Person {
       for (const { name } of resolved.files) if (!names.includes(name)) files.reportMissing(key, name);
       this.hasLeftovers = resolved.files.length !== names.length || resolved.leftovers.length > 0;
       this.#replay(key);
-      this.#snapshotted = this.tail.changed;
       this.key = key;
     }
     if (this.tail.changed === 0) this.#floor = await fileStates.floorOf(this.pseudonym);
     // The keys that version 0.2.0 wrote have no file state.
     else if (this.key?.fileState === undefined) fileStates.noteIfRoom(this);
-    if (this.activity.stale !== undefined) this.partition.outdated.add(this.pseudonym);
-    this.recovered = undefined;
   }
 
   #replay(key: PersonKey): void {

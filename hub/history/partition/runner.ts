@@ -1,9 +1,8 @@
 import { ConcordError, isStoreFull } from "../../../common/errors.ts";
 import type { Routing } from "../../cluster/hubs.ts";
 import { personSlice } from "../../load/time-slices.ts";
-import type { FlushControl } from "./flush-control.ts";
 import type { Groups } from "./groups.ts";
-import { closedError, type LoadedPeople } from "./loaded-people.ts";
+import { closedError, type FlushControl, type LoadedPeople } from "./loaded-people.ts";
 import type { Person } from "./person.ts";
 import { removeReleased } from "./writes.ts";
 
@@ -80,9 +79,8 @@ export class Runner {
   /** Applies backpressure to bulk work while flushes are behind. It waits at a lower pressure than ordinary writes. */
   admitBulk(pseudonym: string): Promise<void> | undefined {
     const partition = this.#people.ifRunning(this.#people.services.hubs.partitionOf(pseudonym));
-    const person = partition?.peek(pseudonym);
-    return partition && this.#flusher.isBehind(partition, person)
-      ? this.#flusher.admit(partition, person, true)
+    return partition && this.#flusher.isBehind(partition, pseudonym)
+      ? this.#flusher.admit(partition, pseudonym, true)
       : undefined;
   }
 
@@ -144,7 +142,7 @@ export class Runner {
         person.admitting.isLocked ||
         isBurst(person) ||
         partition.mayBeFull ||
-        this.#flusher.isBehind(partition, person)
+        this.#flusher.isBehind(partition, pseudonym)
       )
         await this.#admit(person);
       const startOffset = partition.writer.offset;
@@ -171,7 +169,7 @@ export class Runner {
       // A long queue of writes would otherwise pass the check together, and then run as one step.
       if (isBurst(person)) await person.writing.run(() => personSlice(person.pseudonym));
       await person.partition.checkSpace();
-      await this.#flusher.admit(person.partition, person);
+      await this.#flusher.admit(person.partition, person.pseudonym);
     });
   }
 

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { sized } from "../../support/depth.ts";
+import { shrinkEarly } from "../../support/hub/dormancy.ts";
 import { FAULTS } from "../../support/hub/faults.ts";
 import { GROUP, type Profile, Run } from "../model/run.ts";
 
@@ -26,6 +27,7 @@ async function explained(run: Run, work: () => Promise<void>): Promise<void> {
 }
 
 test.each(SEEDS)("every way to read agrees with the model, seed %i", async (seed) => {
+  const dormancy = shrinkEarly();
   await using run = await Run.start(seed, profileOf(seed));
   await explained(run, async () => {
     await run.play(sized(200, 400), sized(0.3, 1));
@@ -35,6 +37,7 @@ test.each(SEEDS)("every way to read agrees with the model, seed %i", async (seed
     await run.checkEverything();
   });
   expect(run.rig.faults).not.toEqual([]);
+  expect(dormancy.wakes).toBeGreaterThan(0);
 });
 
 /** Each scenario prepares a history, and returns the operation whose steps are hit one after the other. */

@@ -13,6 +13,8 @@ export const MEMBERS = ["ann", "../bö%2Fb"];
 const PEOPLE = [GROUP, ...MEMBERS];
 const CONVERSATIONS = ["trip", "Trip", "'; --", "\ufeff😀"];
 const WORDS = ["", "plain", "a\0b", "😀", "\ufeff", "é\r\n", "<b>'\"\\", "122097329108006499"];
+/** The library cannot set `bulk`, but the history looks for it anywhere in a message. */
+const BULK = { metadata: { bulk: true } };
 
 export interface Profile {
   /** `many` fills several blocks of a file. `large` splits files and overflows the queues of followers. */
@@ -34,6 +36,7 @@ export class Run implements AsyncDisposable {
   #followers: ModelFollower[] = [];
   #flushes: Promise<unknown>[] = [];
   #counter = 0;
+  #others = 0;
 
   private constructor(rig: TestHistory, random: Prng, profile: Profile) {
     this.rig = rig;
@@ -73,6 +76,8 @@ export class Run implements AsyncDisposable {
       [0.7, "erase", (person) => this.erase(person)],
       [3, "flush", () => this.flush()],
       [6, "flush in the background", () => this.#flushInBackground()],
+      [4, "campaign", (person) => this.#campaign(person)],
+      [6, "evict", (person) => this.#evict(person)],
       [1.5, "small files", (person) => this.smallFiles(person, 8)],
       [15, "check", (person) => this.#check(person, random.pick(this.#checks))],
       [3, "follow", (person) => this.#follow(person)],
@@ -119,9 +124,12 @@ export class Run implements AsyncDisposable {
     }
   }
 
-  async append(person: string, count: number, textBytes = 0): Promise<void> {
+  async append(person: string, count: number, textBytes = 0, fields = {}): Promise<void> {
     const style = this.#random.pick(["id", "id", "id", "key", "key", "neither"]);
-    const inputs = Array.from({ length: count }, () => this.#input(person, style === "id", count < 10, textBytes));
+    const inputs = Array.from({ length: count }, () => ({
+      ...this.#input(person, style === "id", count < 10, textBytes),
+      ...fields,
+    }));
     const idempotencyKey = style === "key" ? this.#unique("key") : undefined;
     // Without an id or a key, a request cannot be repeated safely.
     if (style === "neither") await this.rig.calm();
@@ -207,6 +215,28 @@ export class Run implements AsyncDisposable {
     // A group's members would get the same load, which only makes the run slower.
     if (person === GROUP) return this.append(person, 10);
     return this.#profile.size === "many" ? this.append(person, 500) : this.append(person, 15, 200_000);
+  }
+
+  /** Makes a member a mere recipient, and then dormant. */
+  async #campaign(given: string): Promise<void> {
+    const person = given === GROUP ? this.#random.pick(MEMBERS) : given;
+    if (this.#random.chance(0.8)) await this.flush();
+    await this.append(person, this.#random.between(1, 2), 0, BULK);
+    if (this.#random.chance(0.3)) await this.update(person);
+    await this.#evict(person);
+  }
+
+  /** Takes the only place for a loaded recipient in a person's partition. A follower would keep the person loaded. */
+  async #evict(person: string): Promise<void> {
+    for (const follower of this.#followers) if (follower.name === person) follower.disconnect();
+    const numberOf = (name: string) => this.rig.engine.hubs.partitionOf(this.rig.engine.pseudonymOf(name));
+    const other = await this.attempt(() => {
+      for (;;) {
+        const name = `other${(this.#others += 1)}`;
+        if (numberOf(name) === numberOf(person)) return Promise.resolve(name);
+      }
+    });
+    await this.attempt((engine) => engine.append(other, [{ id: "offer", text: "Offer", ...BULK }]));
   }
 
   async #repeat(person: string): Promise<void> {
