@@ -28,6 +28,7 @@ import { QUEUE_BYTES as PERSON_QUEUE_BYTES } from "../../hub/history/follow/foll
 import { LIMITS } from "../../hub/history/model/limits.ts";
 import { DECOMPRESSED_BYTES_MAX } from "../../hub/history/parquet/compression.ts";
 import { DEFAULT_LIMIT } from "../../hub/history/partition/pages.ts";
+import { DORMANCY } from "../../hub/history/partition/dormant.ts";
 import { JOURNAL_BYTES, WAITING_PEOPLE } from "../../hub/history/partition/partition.ts";
 import { ATTRIBUTES_BYTES } from "../../hub/history/people/directory.ts";
 import { ALL_LIMITS } from "../../hub/history/sql/joint.ts";
@@ -97,6 +98,7 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
         what: "Changes that wait for a flush, at each hub",
         bound: `${bytesText(PRESSURE_MAX * JOURNAL_BYTES)}, or the changes of ${countText(PRESSURE_MAX * WAITING_PEOPLE)} people`,
         beyond:
+          `Bulk messages add ${bytesText(DORMANCY.journalBytes)}, and ${countText(PRESSURE_MAX * DORMANCY.people)} people. ` +
           "The limit is lower if the store or its disk has little space. " +
           "Each partition has an equal share. Further writes wait for a flush, and those of people with several waiting " +
           "changes wait a little earlier. While flushes fail, they are rejected with `CONCORD_UNHEALTHY`.",
