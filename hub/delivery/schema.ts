@@ -189,8 +189,9 @@ export type RetryReport = Static<typeof RetryReport>;
 export const FailedOptions = Type.Object({ ...PageOptions.properties, partial: optional(PARTIAL) }, CLOSED);
 export type FailedOptions = PageOptions & { partial?: boolean | undefined };
 
+export const SAVED_REPLY_CHARACTERS = 4096;
 export const SavedReplyRequest = Type.Object(
-  { text: Type.String({ minLength: 1, maxLength: 4096, description: "The text that an agent inserts into a reply." }) },
+  { text: Type.String({ minLength: 1, maxLength: SAVED_REPLY_CHARACTERS, description: "The text to insert." }) },
   CLOSED,
 );
 export const SavedReply = Type.Object({ name: name("Up to 64 characters."), ...SavedReplyRequest.properties });

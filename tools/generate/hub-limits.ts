@@ -14,7 +14,8 @@ import { CAMPAIGNS_FOR_ACCOUNT } from "../../hub/delivery/registry/campaign-stat
 import { GIVE_UP_MS, PARALLEL_DOWNLOADS } from "../../hub/delivery/receive/downloads.ts";
 import { KEEP_MS } from "../../hub/delivery/send/failed-messages.ts";
 import { RESPONSE_BYTES, TIMEOUT_MS } from "../../hub/delivery/http/http-client.ts";
-import { DELIVERY_LIMITS } from "../../hub/delivery/schema.ts";
+import { SAVED_REPLIES_MAX } from "../../hub/delivery/saved-replies.ts";
+import { DELIVERY_LIMITS, SAVED_REPLY_CHARACTERS } from "../../hub/delivery/schema.ts";
 import { TURN_LIMITS } from "../../hub/delivery/turn-limits.ts";
 import { PARALLEL_CALLS as PARALLEL_SENDS } from "../../hub/delivery/send/sender.ts";
 import {
@@ -78,6 +79,16 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
       { what: "`files` per message", bound: countText(LIMITS.filesInMessage), beyond: INVALID },
       { what: "People in `copyTo`", bound: countText(LIMITS.copies), beyond: INVALID },
       { what: "`attributes` of a person", bound: bytesText(ATTRIBUTES_BYTES), beyond: TOO_LARGE },
+      {
+        what: "Private notes",
+        bound: `${countText(LIMITS.noteCharacters)} characters each, and ${bytesText(LIMITS.notesBytes)} for each person`,
+        beyond: "Rejected, as are all notes while the store is 70% full.",
+      },
+      {
+        what: "Saved replies",
+        bound: `${countText(SAVED_REPLIES_MAX)}, each with ${countText(SAVED_REPLY_CHARACTERS)} characters`,
+        beyond: "Rejected.",
+      },
       {
         what: "Histories that are [linked](../hub/links.md) to each other",
         bound: countText(LIMITS.linkedHistories),

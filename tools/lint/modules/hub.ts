@@ -81,7 +81,7 @@ const HISTORY: readonly Module[] = [
   },
   {
     folder: "hub/history/across/",
-    purpose: "Reads the messages of all people, for SQL and for the export of everything.",
+    purpose: "Reads the messages of all people, for SQL, searches and the export of everything.",
     imports: [
       ...HISTORY_BASE,
       "hub/cluster/",
@@ -295,10 +295,7 @@ export const HUB: readonly Module[] = [
       "hub/message-text/",
       ...history("client/describe.ts", "model/author.ts"),
     ],
-    types: [
-      ...history("model/schema.ts", "model/access-schema.ts"),
-      ...delivery("schema.ts", "campaign-schema.ts"),
-    ],
+    types: [...history("model/schema.ts", "model/access-schema.ts"), ...delivery("schema.ts", "campaign-schema.ts")],
     packages: ["preact", "@preact/signals", "eventsource-parser"],
   },
   {
