@@ -17,7 +17,7 @@ describe.each([MockMessenger, MockInstagram])("the names of $name", (Mock) => {
     const { mock } = hub;
     for (const id of [ANN, BOB]) mock.profiles.set(id, { name: `Name ${id.at(-1)}`, username: `user_${id.at(-1)}` });
     const personOf = (id: string) => `${mock.account.type}:${id}`;
-    const nameOf = async (id: string) => (await hub.engine.getPerson(personOf(id)))?.displayName;
+    const nameOf = async (id: string) => (await hub.engine.getPerson(personOf(id))).displayName;
     return {
       hub,
       mock,
