@@ -1,3 +1,6 @@
+/** The domains from which Meta serves Instagram's files. The hub may not store those, so the console loads them there. */
+export const MEDIA_DOMAINS = ["fbsbx.com", "fbcdn.net", "cdninstagram.com"];
+
 /** A setting of an account, as the console's form shows it. */
 export interface Setting {
   readonly name: string;

@@ -1,13 +1,14 @@
 import { CONSOLE_HEADERS, ConsoleFiles, PAGE } from "../../common/console-files.ts";
 import { packagePath, VERSION } from "../../common/package.ts";
-import type { About, Setting } from "./about.ts";
+import { type About, MEDIA_DOMAINS, type Setting } from "./about.ts";
 import { AccountRequest } from "../delivery/schema.ts";
 import type { Exchange } from "./exchange.ts";
 import type { PublicRoute } from "./route.ts";
 
 const files = new ConsoleFiles(packagePath("dist/hub-console"));
-/** Photos and voice notes are shown from blobs, which only the console's own script can create. */
-const POLICY = CONSOLE_HEADERS["content-security-policy"].replace("img-src", "media-src blob:; img-src blob:");
+/** Stored photos and voice notes are shown from blobs, which only the console's own script can create. */
+const MEDIA = ["blob:", ...MEDIA_DOMAINS.map((domain) => `https://*.${domain}`)].join(" ");
+const POLICY = CONSOLE_HEADERS["content-security-policy"].replace("img-src", `media-src ${MEDIA}; img-src ${MEDIA}`);
 /** Pages of other sites load the widget. Its URL never changes, so browsers check it again after ten minutes. */
 const WIDGET_HEADERS = {
   "cross-origin-resource-policy": "cross-origin",

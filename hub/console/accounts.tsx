@@ -13,6 +13,7 @@ import type { About, Setting } from "../api/about.ts";
 import { call } from "./api.ts";
 import { FAILED_MESSAGES, Failures, healthColumns, problemOf, withCode } from "./health.tsx";
 import { announce, create, Paged, RemoveDialog } from "./lists.tsx";
+import { may } from "./permissions.ts";
 
 export function Accounts({ about }: { about: About }): VNode {
   const [dialog, setDialog] = useState<VNode>();
@@ -37,7 +38,10 @@ export function Accounts({ about }: { about: About }): VNode {
   });
   const name = parameter("failed");
   return (
-    <Page title="Accounts" actions={<button class="primary" onClick={() => edit()} children="Add account" />}>
+    <Page
+      title="Accounts"
+      actions={may.value.writeAdmin && <button class="primary" onClick={() => edit()} children="Add account" />}
+    >
       <Panel title="Bots, phone numbers and Pages">
         <Paged<AccountInfo> path="v1/accounts" what="the accounts" empty={<Empty title="No accounts yet" />}>
           {(rows) => (

@@ -15,6 +15,7 @@ import type { RetryReport } from "../delivery/schema.ts";
 import { call, LONG_TIMEOUT_MS } from "./api.ts";
 import { FAILED_MESSAGES, Failures } from "./health.tsx";
 import { announce, Paged } from "./lists.tsx";
+import { isDeveloper, may } from "./permissions.ts";
 import { explain } from "./text.ts";
 
 const DONE = { pause: "Paused", resume: "Resumed", cancel: "Cancelled" } as const;
@@ -48,6 +49,7 @@ function failuresOf({ name, counts, reasons }: CampaignInfo): VNode {
 export function Campaigns(): VNode {
   const [saving, failed] = [useSave(), parameter("failed")];
   const [cancelling, setCancelling] = useState<string>();
+  const mayControl = may.value.send || may.value.writeAdmin;
   const close = (): void => setCancelling(undefined);
   const act = async (action: keyof typeof DONE, name: string): Promise<void> => {
     if ((await saving.run(() => call("POST", `v1/campaigns/-/${action}`, { query: { name } }))).state !== "saved")
@@ -66,7 +68,7 @@ export function Campaigns(): VNode {
     announce(`Queued ${formatCount(retried, "message")} again.${later}${rest}`);
   };
   const actions = ({ name, state, counts }: CampaignInfo): VNode | undefined => {
-    if (state === "cancelled" || (state === "active" && counts.accepted === 0)) return undefined;
+    if (!mayControl || state === "cancelled" || (state === "active" && counts.accepted === 0)) return undefined;
     const [action, text] = state === "paused" ? (["resume", "Resume"] as const) : (["pause", "Pause"] as const);
     return (
       <>
@@ -85,12 +87,12 @@ export function Campaigns(): VNode {
   ];
   const empty = (
     <Empty title="No campaigns">
-      <p>Unless you are an administrator, you see only the campaigns of accounts with which you may send.</p>
-      <p>To start one from a customer list, see:</p>
-      <Command text="concord hub send --help" />
+      {!may.value.readAdmin && <p>You see only the campaigns of accounts with which you may send.</p>}
+      {isDeveloper(may.value) && <p>To start one from a customer list, see:</p>}
+      {isDeveloper(may.value) && <Command text="concord hub send --help" />}
     </Empty>
   );
-  const retryAll = <button onClick={() => void retry()}>Retry, except opted out and cancelled</button>;
+  const retryAll = mayControl && <button onClick={() => void retry()}>Retry, except opted out and cancelled</button>;
   const dialog = {
     title: "Cancel the campaign?",
     action: "Cancel campaign",

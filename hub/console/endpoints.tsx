@@ -14,6 +14,7 @@ import type { EndpointInfo, FailedEvent, RetryReport } from "../delivery/schema.
 import { call } from "./api.ts";
 import { Failures, healthColumns, problemOf } from "./health.tsx";
 import { announce, create, Paged, RemoveDialog } from "./lists.tsx";
+import { may } from "./permissions.ts";
 
 export function Endpoints(): VNode {
   const [dialog, setDialog] = useState<VNode>();
@@ -30,7 +31,10 @@ export function Endpoints(): VNode {
   });
   const empty = <Empty title="No endpoints yet" children={<p>Add one to receive every message as a signed POST.</p>} />;
   return (
-    <Page title="Endpoints" actions={<button class="primary" onClick={add} children="Add endpoint" />}>
+    <Page
+      title="Endpoints"
+      actions={may.value.writeAdmin && <button class="primary" onClick={add} children="Add endpoint" />}
+    >
       <Panel title="Webhooks and bots">
         <Paged<EndpointInfo> path="v1/endpoints" what="the endpoints" empty={empty}>
           {(rows) => (
@@ -57,10 +61,10 @@ function FailedEvents({ name }: { name: string }): VNode {
     {
       name: "Retry",
       kind: "actions",
-      cell: ({ id }) => <button onClick={() => void retry({ ids: [id] })}>Retry</button>,
+      cell: ({ id }) => may.value.writeAdmin && <button onClick={() => void retry({ ids: [id] })}>Retry</button>,
     },
   ];
-  const retryAll = <button onClick={() => void retry({})}>Retry all</button>;
+  const retryAll = may.value.writeAdmin && <button onClick={() => void retry({})}>Retry all</button>;
   const list = { title: "Failed events", path: "v1/endpoints/-/failed", name, columns, actions: retryAll };
   return (
     <>

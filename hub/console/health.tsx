@@ -10,7 +10,9 @@ import { formatInteger } from "../../common/console/text/numbers.ts";
 import type { AccountInfo, EndpointInfo } from "../delivery/schema.ts";
 import type { Message } from "../history/model/schema.ts";
 import { Paged } from "./lists.tsx";
-import { chatLink, explain, failureText, summary } from "./text.ts";
+import { may } from "./permissions.ts";
+import { summary } from "./summary.ts";
+import { chatLink, explain, failureText } from "./text.ts";
 
 const STATES = {
   active: ["good", "Active"],
@@ -32,7 +34,7 @@ export function healthColumns<Row extends AccountInfo | EndpointInfo>(own: {
       <button aria-label={`Remove ${row.name}`} onClick={() => own.remove(row.name)} children="Remove …" />
     </>
   );
-  return [
+  const columns: Column<Row>[] = [
     { name: "Name", cell: ({ name }) => <b>{visible(name)}</b> },
     { name: "State", cell: ({ state }) => <State tone={STATES[state][0]}>{STATES[state][1]}</State> },
     ...own.columns,
@@ -40,6 +42,7 @@ export function healthColumns<Row extends AccountInfo | EndpointInfo>(own: {
     { name: "Failures", cell: (row) => <a href={linkWith({ failed: row.name })}>{own.failed(row)}</a> },
     { name: "Actions", kind: "actions", cell: (row) => (row.managed ? <i>Set in --config-file</i> : actions(row)) },
   ];
+  return may.value.writeAdmin ? columns : columns.slice(0, -1);
 }
 
 /** Renders the names that a problem or a description puts in backticks. */
@@ -79,7 +82,7 @@ export function Failures<Row>(props: {
   name: string;
   messageOf: (row: Row) => Message;
   columns: Column<Row>[];
-  actions?: VNode;
+  actions?: VNode | false;
 }): VNode {
   const { title, path, name, messageOf, actions } = props;
   // The panel opens below a list that may fill the screen.

@@ -6,12 +6,13 @@ import { useSave } from "../../common/console/requests/save.ts";
 import { notify } from "../../common/console/parts/notices.tsx";
 import { Note } from "../../common/console/parts/state.tsx";
 import { Loading } from "../../common/console/loading.tsx";
-import { ConfirmDialog } from "../../common/console/saving.tsx";
+import { ChangeDialog, ConfirmDialog } from "../../common/console/saving.tsx";
 import type { Parameters } from "../../common/console/text/address.ts";
 import { visible } from "../../common/console/text/bytes.ts";
 import { ConcordError } from "../../common/errors.ts";
 import type { Page } from "../history/model/schema.ts";
 import { call } from "./api.ts";
+import { readable } from "./text.ts";
 
 export const REFRESH_MS = 3000;
 
@@ -87,5 +88,30 @@ export function RemoveDialog(props: { kind: string; name: string; effect: string
     <ConfirmDialog {...texts} name={name} saving={saving} onSubmit={remove} onClose={onClose}>
       <p>{effect}</p>
     </ConfirmDialog>
+  );
+}
+
+/** Confirms the deletion of a text that the team shares. */
+export function DeleteDialog(props: {
+  what: string;
+  text: string;
+  path: string;
+  query: Parameters;
+  onClose: () => void;
+}): VNode {
+  const { what, text, path, query, onClose } = props;
+  const saving = useSave();
+  const onSubmit = async (): Promise<unknown> =>
+    (await saving.run(() => call("DELETE", path, { query }))).state === "saved" && onClose();
+  return (
+    <ChangeDialog
+      title={`Delete this ${what} for everybody?`}
+      action={`Delete ${what}`}
+      done="deleted"
+      danger
+      {...{ saving, onSubmit, onClose }}
+    >
+      <p class="excerpt" dir="auto" children={readable(text)} />
+    </ChangeDialog>
   );
 }

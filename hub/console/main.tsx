@@ -9,7 +9,7 @@ import { Logo } from "../../common/console/brand.tsx";
 import * as chrome from "../../common/console/chrome.tsx";
 import { Dialog } from "../../common/console/parts/dialog.tsx";
 import { Field } from "../../common/console/parts/form.tsx";
-import { Icon } from "../../common/console/parts/icon.tsx";
+import { Icon, type IconName } from "../../common/console/parts/icon.tsx";
 import { Notices } from "../../common/console/parts/notices.tsx";
 import { Note, State, Tag } from "../../common/console/parts/state.tsx";
 import { route } from "../../common/console/route.ts";
@@ -17,6 +17,7 @@ import { SaveNote } from "../../common/console/saving.tsx";
 import { describeError } from "../../common/console/text/failures.ts";
 import { Loading } from "../../common/console/loading.tsx";
 import type { About } from "../api/about.ts";
+import type { Permissions } from "../history/model/access-schema.ts";
 import type { Page, PersonInfo } from "../history/model/schema.ts";
 import { Accounts } from "./accounts.tsx";
 import { AlertsButton } from "./alerts/button.tsx";
@@ -29,28 +30,38 @@ import { pruneDrafts } from "./inbox/drafts.ts";
 import { Conversations } from "./inbox/page.tsx";
 import { REFRESH_MS } from "./lists.tsx";
 import { Overview } from "./overview.tsx";
+import { isDeveloper, may, mayListPeople, useOwnPermissions } from "./permissions.ts";
 import { Sandbox } from "./sandbox.tsx";
 import { hasValidToken, SignInForm, signOut } from "./sign-in.tsx";
 
-const PAGES = [
-  { id: "sandbox", name: "Sandbox", icon: "chat", Content: Sandbox },
-  { id: "conversations", name: "Conversations", icon: "changes", Content: Conversations },
+interface PageInfo {
+  readonly id: string;
+  readonly name: string;
+  readonly icon: IconName;
+  readonly Content: (props: { about: About }) => VNode;
+  readonly isFor: (user: Permissions) => boolean;
+}
+
+const isAdmin = ({ readAdmin }: Permissions): boolean => readAdmin;
+const PAGES: readonly PageInfo[] = [
+  { id: "sandbox", name: "Sandbox", icon: "chat", Content: Sandbox, isFor: isDeveloper },
+  { id: "conversations", name: "Conversations", icon: "changes", Content: Conversations, isFor: () => true },
   // This page cannot use the id `overview`, which is the id of a URL without a page and opens `Start`.
-  { id: "activity", name: "Overview", icon: "overview", Content: Overview },
-  { id: "campaigns", name: "Campaigns", icon: "send", Content: Campaigns },
-  { id: "accounts", name: "Accounts", icon: "settings", Content: Accounts },
-  { id: "endpoints", name: "Endpoints", icon: "outside", Content: Endpoints },
-] as const;
+  { id: "activity", name: "Overview", icon: "overview", Content: Overview, isFor: (user) => user.readAll },
+  { id: "campaigns", name: "Campaigns", icon: "send", Content: Campaigns, isFor: (user) => user.send || isAdmin(user) },
+  { id: "accounts", name: "Accounts", icon: "settings", Content: Accounts, isFor: isAdmin },
+  { id: "endpoints", name: "Endpoints", icon: "outside", Content: Endpoints, isFor: isAdmin },
+];
 const START = { id: "", name: "Start", Content: Start };
 const PRUNE_MS = 15_000;
 
-const currentPage = (): (typeof PAGES)[number] | typeof START =>
-  PAGES.find(({ id }) => id === route.value.page) ?? START;
+const ownPages = (): PageInfo[] => PAGES.filter(({ isFor }) => isFor(may.value));
+const currentPage = (): PageInfo | typeof START => ownPages().find(({ id }) => id === route.value.page) ?? START;
 
 /** Opens the sandbox for an administrator whose hub has no real conversation yet, and otherwise the conversations. */
 function Start(): null {
   const isNew = async (signal: AbortSignal): Promise<boolean> => {
-    await call("GET", "v1/status", { signal });
+    if (!isAdmin(may.value) || !isDeveloper(may.value)) return false;
     const { items } = await call<Page<PersonInfo>>("GET", "v1/people", { query: { sort: "active" }, signal });
     return items.every(({ name, lastActive }) => lastActive === undefined || name.startsWith("sandbox:"));
   };
@@ -72,6 +83,7 @@ function App(): VNode {
           <Logo />
           <h1>Concord hub</h1>
         </div>
+        <p class="muted">Sign in to answer your customers.</p>
         <Loading loaded={loaded} what="the console" children={() => <SignInForm />} />
       </div>
     </main>
@@ -83,9 +95,10 @@ function Frame({ about }: { about: About }): VNode {
   const { id, Content } = currentPage();
   useLoad(pruneDrafts, [], PRUNE_MS);
   useIdentity(PRUNE_MS);
+  const permissions = useOwnPermissions();
   chrome.useFocusOnNavigation(id);
   const links = (): VNode[] =>
-    PAGES.map((page) => (
+    ownPages().map((page) => (
       <chrome.PageLink {...page} isCurrent={page.id === id}>
         {page.id === "conversations" && count.value !== "" && <Tag tone="warn">{count.value}</Tag>}
       </chrome.PageLink>
@@ -102,7 +115,7 @@ function Frame({ about }: { about: About }): VNode {
           {lostAt.value === undefined ? <State tone="good">Live</State> : <State tone="warn">Reconnecting</State>}
         </span>
         <chrome.TimeZone />
-        <AlertsButton />
+        {mayListPeople(may.value) && <AlertsButton />}
         <button class="plain" aria-haspopup="dialog" onClick={() => setOpen(true)}>
           <Icon name="user" />
           <span class="visually-hidden">Preferences</span>
@@ -119,7 +132,11 @@ function Frame({ about }: { about: About }): VNode {
         {problem && lostAt.value === undefined && (
           <Note tone="warn">Alerts have stopped. {describeError(problem)}</Note>
         )}
-        <Content about={about} />
+        {permissions.data ? (
+          <Content about={about} />
+        ) : (
+          <Loading loaded={permissions} what="the console" children={() => null} />
+        )}
         <Notices />
       </main>
       <nav class="bottom-bar" aria-label="Main pages">

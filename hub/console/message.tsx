@@ -5,28 +5,24 @@ import { Tag } from "../../common/console/parts/state.tsx";
 import { SaveNote } from "../../common/console/saving.tsx";
 import { Time } from "../../common/console/time.tsx";
 import { visible, visibleLines } from "../../common/console/text/bytes.ts";
-import { notesOf, quoteOf, textOf } from "../history/client/describe.ts";
+import { filesOf, notesOf, quoteOf, textOf } from "../history/client/describe.ts";
 import type { Failure, Message } from "../history/model/schema.ts";
+import { Link, MessageText } from "../message-text/message-text.tsx";
 import { call } from "./api.ts";
-import { Attachment, Link } from "./attachment.tsx";
+import { Attachment } from "./attachment.tsx";
+import { formatOf, plain } from "./summary.ts";
 import { authorText, explain, failureText, isOutgoing, readable } from "./text.ts";
 
 export interface MessageActions {
   /** Lets the viewer press a message's buttons, as the customer. */
   readonly onChoice?: ((choice: { id: string; text: string }) => void) | undefined;
   readonly onTemplate?: (() => void) | undefined;
+  readonly mayCancel?: boolean;
 }
 
 const TONES: Partial<Record<Message["status"], "good" | "warn" | "bad">> = { read: "good", failed: "bad" };
-const URL_IN_TEXT = /(https?:\/\/[^\s<>"\\]*[^\s<>"\\.,;:!?)'])/;
 /** The fields that a bubble renders specially. All other fields are described in words. */
-const DRAWN = ["files", "location", "template", "reaction", "choice", "choices"] as const;
-
-function Words({ text, isNote = false }: { text: string; isNote?: boolean }): VNode {
-  const parts = useMemo(() => readable(text).split(URL_IN_TEXT), [text]);
-  const linked = parts.map((part, at) => (at % 2 === 0 ? part : <Link url={part}>{part}</Link>));
-  return <p dir="auto">{isNote ? <i>{linked}</i> : linked}</p>;
-}
+const DRAWN = ["files", "location", "template", "reaction", "choice", "choices", "links"] as const;
 
 function Advice({ error, onTemplate }: { error: Failure } & MessageActions): VNode {
   const [title, advice] = explain(error.reason);
@@ -41,7 +37,11 @@ function Advice({ error, onTemplate }: { error: Failure } & MessageActions): VNo
   );
 }
 
-function Scheduled({ message: { person, id }, sendAt }: { message: Message; sendAt: string }): VNode {
+function Scheduled({
+  message: { person, id },
+  sendAt,
+  mayCancel = true,
+}: { message: Message; sendAt: string } & MessageActions): VNode {
   const saving = useSave();
   const cancel = (): void =>
     void saving.run(() => call("POST", "v1/people/-/messages/-/cancel", { query: { person, id } }));
@@ -50,39 +50,58 @@ function Scheduled({ message: { person, id }, sendAt }: { message: Message; send
       <b>
         Scheduled for <Time ms={Date.parse(sendAt)} />
       </b>
-      <button onClick={cancel}>Cancel message</button>
+      {mayCancel && <button onClick={cancel}>Cancel message</button>}
       {saving.error && <SaveNote saving={saving} done="cancelled" />}
     </div>
   );
 }
 
-export function Bubble(props: { message: Message; original: Message | undefined } & MessageActions): VNode {
-  const { message, original, onChoice, onTemplate } = props;
-  const { direction, role, status, reaction, location: place, template, choice, error, sendAt } = message;
+export function Bubble(
+  props: { message: Message; original: Message | undefined; isFound: boolean } & MessageActions,
+): VNode {
+  const { message, original, isFound, onChoice, onTemplate } = props;
+  const { direction, role, status, reaction, location: place, template, choice, error, sendAt, links = [] } = message;
   const isScheduled = status === "accepted" && sendAt !== undefined;
   const side = isOutgoing(message) ? "out" : "in";
   const sender =
     message.senderName ??
     message.sender ??
     (direction === undefined && side === "in" ? undefined : authorText(message));
-  const quoted = quoteOf(message, original);
+  const quoted = quoteOf(message, original && plain(original));
   const quote = quoted === undefined ? "an earlier message" : <q dir="auto">{readable(quoted)}</q>;
   const text = textOf(message);
   const notes = useMemo(() => notesOf(message, DRAWN), [message]);
   return (
-    <article class={`bubble ${role === "system" ? "system" : side}`}>
+    <article
+      class={`bubble ${role === "system" ? "system" : side}${isFound ? " found" : ""}`}
+      tabIndex={isFound ? -1 : undefined}
+    >
       {(message.replyTo ?? message.quote) !== undefined && (
         <blockquote>
           {reaction === undefined ? "Reply to" : "Reaction to"} {quote}
         </blockquote>
       )}
       {reaction !== undefined && <p>{reaction === "" ? <i>Removed the reaction</i> : readable(reaction)}</p>}
-      {text && <Words text={text} />}
+      {text && <MessageText text={text} format={formatOf(message)} escape={readable} />}
       {notes.map((note) => (
-        <Words text={note.charAt(1).toUpperCase() + note.slice(2, -1)} isNote />
+        <div
+          class="described"
+          children={<MessageText text={note.charAt(1).toUpperCase() + note.slice(2, -1)} escape={readable} />}
+        />
       ))}
-      {message.files?.map((file) => (
-        <Attachment person={message.person} file={file} />
+      {filesOf(message)
+        .filter(({ url }) => !links.some((link) => url !== undefined && link.url === url))
+        .map((file) => (
+          <Attachment message={message} file={file} />
+        ))}
+      {links.map(({ type, title, id, url = "" }) => (
+        <p class="described" dir="auto">
+          <Link
+            url={url}
+            escape={visible}
+            children={readable([`Refers to the ${type}`, title, id].filter(Boolean).join(", "))}
+          />
+        </p>
       ))}
       {place && (
         <p>
@@ -102,7 +121,7 @@ export function Bubble(props: { message: Message; original: Message | undefined 
         <div class="row wrap">
           {message.choices.map((each) =>
             each.url !== undefined ? (
-              <Link url={each.url}>{readable(each.text)}</Link>
+              <Link url={each.url} escape={visible} children={readable(each.text)} />
             ) : onChoice ? (
               <button onClick={() => onChoice(each)}>{readable(each.text)}</button>
             ) : (
@@ -112,9 +131,10 @@ export function Bubble(props: { message: Message; original: Message | undefined 
         </div>
       )}
       {error && error.reason !== "cancelled" && <Advice error={error} onTemplate={onTemplate} />}
-      {isScheduled && <Scheduled message={message} sendAt={sendAt} />}
+      {isScheduled && <Scheduled {...props} sendAt={sendAt} />}
       <div class="row wrap muted small">
         <bdi>{readable((role === "system" ? "Notice" : (sender ?? role)) ?? "")}</bdi>
+        {sender !== "Bot" && authorText(message) === "Bot" && <Tag>Bot</Tag>}
         {message.senderUsername !== undefined && <bdi>@{readable(message.senderUsername)}</bdi>}
         <Time ms={Date.parse(message.time)} />
         {message.edited !== undefined && <span>edited</span>}

@@ -1,5 +1,5 @@
 import type { VNode } from "preact";
-import { Loading, NotAllowed } from "../../common/console/loading.tsx";
+import { Loading } from "../../common/console/loading.tsx";
 import { Chart } from "../../common/console/parts/chart.tsx";
 import { Segments } from "../../common/console/parts/form.tsx";
 import { Empty, Page, Panel } from "../../common/console/parts/layout.tsx";
@@ -103,7 +103,6 @@ export function Overview(): VNode {
 }
 
 function problemOf(error: ConcordError): VNode {
-  if (error.code === "CONCORD_PERMISSION_DENIED") return <NotAllowed missing="permission to read all people" />;
   const text = error.code === "CONCORD_TIMEOUT" ? "The query took too long." : describeError(error);
   return <Empty title={PROBLEMS[error.code] ?? "Could not load the overview"} children={<p>{text}</p>} />;
 }

@@ -10,6 +10,7 @@ import { Note } from "../../common/console/parts/state.tsx";
 import { store, stored } from "../../common/console/storage.ts";
 import { describeError } from "../../common/console/text/failures.ts";
 import { ConcordError } from "../../common/errors.ts";
+import { isAuthenticationFailure } from "../../common/rejections.ts";
 import type { Identity, Session } from "../history/model/access-schema.ts";
 import { call, rejectedToken } from "./api.ts";
 import { tabUser } from "./author.ts";
@@ -62,7 +63,9 @@ tabs.listenToOtherTabs({
 });
 if (!hasValidToken.value) tabs.requestFromOtherTabs();
 
-function rejection(error: ConcordError): string {
+function rejection(error: ConcordError, hasName: boolean): string {
+  if (!hasName && isAuthenticationFailure(error.code))
+    return "Enter your name too. If you have entered a token, it is invalid, has expired or was revoked.";
   if (error.code === "CONCORD_TOO_MANY_REQUESTS") return "Too many sign-in attempts. Try again in a minute.";
   return describeError(error.code === "CONCORD_OUTCOME_UNKNOWN" ? new ConcordError("CONCORD_UNREACHABLE") : error);
 }
@@ -71,23 +74,24 @@ function rejection(error: ConcordError): string {
 export function SignInForm(): VNode {
   const [name, setName] = useState("");
   const [secret, setSecret] = useState("");
-  const [state, setState] = useState<ConcordError | "busy" | "idle">("idle");
+  const [state, setState] = useState<{ problem: string } | "busy" | "idle">("idle");
   const submit = (): void => {
     if (state === "busy") return;
     // This also removes the last error, so that a screen reader announces a repeated one.
     setState("busy");
-    const signingIn = name.trim() === "" ? signIn(secret.trim()) : signInWithPassword(name.trim(), secret);
-    signingIn.catch((error: unknown) => setState(failureOf(error)));
+    const hasName = name.trim() !== "";
+    const signingIn = hasName ? signInWithPassword(name.trim(), secret) : signIn(secret.trim());
+    signingIn.catch((error: unknown) => setState({ problem: rejection(failureOf(error), hasName) }));
   };
   return (
     <>
       {!isSecureContext && <Note>This connection is not encrypted: others on the network can read what you send.</Note>}
-      {typeof state === "object" && <Note tone="bad">{rejection(state)}</Note>}
+      {typeof state === "object" && <Note tone="bad">{state.problem}</Note>}
       <Form onSubmit={submit}>
         <Field label="Name" name="username" autocomplete="username" value={name} onInput={setName} autofocus />
         <Field
-          label="Password or token"
-          hint="With a token, leave the name empty."
+          label="Password"
+          hint="If you have forgotten it, ask your administrator for a new one."
           type="password"
           name="password"
           autocomplete="current-password"
@@ -96,9 +100,14 @@ export function SignInForm(): VNode {
           required
         />
         <button class="primary" aria-disabled={state === "busy"} children="Sign in" />
-        <p class="muted small">Root's token is in the hub's data directory. With the default directory, run:</p>
-        <Command text={PRINT_ROOT_TOKEN} />
       </Form>
+      <details class="small">
+        <summary>Administrators: sign in with a token</summary>
+        <div class="stack tight">
+          <p>Leave the name empty, and enter the token as the password. In the hub's directory, this prints root's:</p>
+          <Command text={PRINT_ROOT_TOKEN} />
+        </div>
+      </details>
     </>
   );
 }

@@ -1,7 +1,6 @@
 import { clusterTime } from "../../common/console/requests/clock.ts";
 import { link } from "../../common/console/text/address.ts";
 import { visible, visibleLines } from "../../common/console/text/bytes.ts";
-import { previewOf } from "../history/client/describe.ts";
 import { authorOf } from "../history/model/author.ts";
 import type { Failure, Message, PersonInfo } from "../history/model/schema.ts";
 
@@ -9,7 +8,7 @@ type Reason = Failure["reason"];
 
 /** Each reason for a failure has a title and the next step. */
 const REASONS: Readonly<Record<Reason, readonly [title: string, advice: string]>> = {
-  window_closed: ["Reply window closed", "The person has not written for too long. Send a template, or wait for them."],
+  window_closed: ["Reply window closed", "The person has not written for too long."],
   unreachable: ["Unreachable", "Check the address. If the person has blocked the account, use another channel."],
   opted_out: ["Opted out", "The person wants no marketing. Do not send it again. Replies still reach them."],
   held_back: ["Held back", "The channel limits messages to this person. Wait at least a day before you try again."],
@@ -34,9 +33,6 @@ export const readable = (text: string): string =>
 
 export const nameOf = ({ displayName, name }: Pick<PersonInfo, "displayName" | "name">): string =>
   displayName?.trim() ? readable(displayName) : visible(name);
-
-/** Describes a message in one line. */
-export const summary = (message: Message): string => readable(previewOf(message));
 
 export const isOutgoing = (message: Message): boolean =>
   message.direction === undefined ? message.role === "assistant" : authorOf(message) !== "customer";
@@ -66,7 +62,8 @@ const PREFIXES: Partial<Record<Message["status"], string>> = {
 
 /** Returns the prefix of a message's preview. It names the author only of a complete reply that has not failed. */
 export function prefixOf(last: Message): string {
-  const author = [AUTHORS.bot, AUTHORS.automatic].find((each) => each === authorText(last)) ?? "You";
+  const isSigned = authorOf(last) === "agent" && last.postedBy === undefined;
+  const author = isSigned ? readable(last.sender ?? "") : authorText(last);
   return isOutgoing(last) ? `${PREFIXES[last.status] ?? author}: ` : "";
 }
 
@@ -89,5 +86,6 @@ export function handlingOf(person: PersonInfo, me?: string): string {
   return `${assignee} · ${reason === undefined ? "Bots are silent" : HANDOVERS[reason]}`;
 }
 
-export const chatLink = (person: string, conversation?: string): string =>
-  link("conversations", "", { person, conversation });
+/** @param position - the message to jump to */
+export const chatLink = (person: string, conversation?: string, position?: number): string =>
+  link("conversations", "", { person, conversation, message: position?.toString() });

@@ -10,7 +10,8 @@ import { pause } from "../../../common/timers.ts";
 import type { Page, PersonInfo } from "../../history/model/schema.ts";
 import { call, request } from "../api.ts";
 import { REFRESH_MS } from "../lists.tsx";
-import { chatLink, handlingOf, nameOf, prefixOf, summary } from "../text.ts";
+import { summary } from "../summary.ts";
+import { chatLink, handlingOf, nameOf, prefixOf } from "../text.ts";
 import { needsOf } from "./needs.ts";
 import { type Alert, raise, withdraw } from "./raise.ts";
 

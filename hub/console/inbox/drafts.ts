@@ -10,10 +10,12 @@ type Draft = Readonly<Record<"name" | "historyId" | "conversation" | "text", str
 export const drafts = signal(JSON.parse(stored("sessionStorage", "drafts") ?? "[]") as readonly Draft[]);
 effect(() => void store("sessionStorage", "drafts", drafts.value[0] && JSON.stringify(drafts.value)));
 
-export function draftOf(
-  { name, historyId = "" }: PersonInfo,
-  conversation: string,
-): [() => string, (text: string) => void] {
+export type DraftText = readonly [read: () => string, write: (text: string) => void];
+
+/** The draft of a note is kept under this name. No conversation has it, so no reply box of any version shows it. */
+export const NOTE_DRAFT = "";
+
+export function draftOf({ name, historyId = "" }: PersonInfo, conversation: string): DraftText {
   const isOwn = (draft: Draft): boolean => draft.historyId === historyId && draft.conversation === conversation;
   const write = (text: string): void => {
     const others = drafts.value.filter((each) => !isOwn(each));

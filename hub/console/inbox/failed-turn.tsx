@@ -6,6 +6,7 @@ import { visible } from "../../../common/console/text/bytes.ts";
 import type { EndpointInfo, FailedEvent } from "../../delivery/schema.ts";
 import type { Page } from "../../history/model/schema.ts";
 import { call } from "../api.ts";
+import { may } from "../permissions.ts";
 
 const CHECK_MS = 15_000;
 
@@ -27,7 +28,7 @@ export function FailedTurn({ person, since }: { person: string; since: string })
       <span class="excerpt">
         <b>The bot {visible(data.bot)} could not answer.</b> {visible(data.problem)}
       </span>
-      <a href={link("endpoints", "", { failed: data.bot })}>Review and retry</a>
+      {may.value.writeAdmin && <a href={link("endpoints", "", { failed: data.bot })}>Review and retry</a>}
     </Note>
   );
 }

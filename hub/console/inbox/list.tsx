@@ -12,7 +12,10 @@ import { duration } from "../../../common/console/text/times.ts";
 import type { Page, PersonInfo } from "../../history/model/schema.ts";
 import { call } from "../api.ts";
 import { Paged } from "../lists.tsx";
-import { chatLink, isUnsent, nameOf, prefixOf, readable, summary } from "../text.ts";
+import { isDeveloper, may } from "../permissions.ts";
+import { summary } from "../summary.ts";
+import { chatLink, isUnsent, nameOf, prefixOf, readable } from "../text.ts";
+import { MessageSearch } from "./search.tsx";
 
 const TYPING_MS = 200;
 const FILTERS = [
@@ -41,42 +44,59 @@ export function PeopleList({ current, me }: { current: string; me: string }): VN
   const query = { sort: "active", last: "true", search, waiting: filter === "waiting" ? "true" : undefined, ...held };
   const empty =
     search !== "" ? (
-      <Empty title="Nobody found" children={<p>Try the beginning of a name, or a whole phone number.</p>} />
+      <p class="muted">Nobody found. Try the beginning of a name, or a whole phone number.</p>
     ) : filter === "waiting" || assignee !== "" ? (
       <Empty title={assignee === "" ? "Nobody is waiting" : "Nobody matches this filter"} />
     ) : (
       <Empty title="No conversations">
-        <p>People appear here when they write, if your token may read them.</p>
-        <a href="#/sandbox">Try the sandbox</a>
+        <p>People appear here when they write.</p>
+        {isDeveloper(may.value) && <a href="#/sandbox">Try the sandbox</a>}
       </Empty>
     );
   // People who have only had bulk messages come last, and have no conversation yet.
   const endsAt = ({ lastActive }: PersonInfo): boolean => search + assignee === "" && lastActive === undefined;
+  const searchesMessages = search !== "" && may.value.readAll;
   const denied = "This token cannot list people. Type a person's exact name or number above, and press Enter.";
   return (
     <section class="people" aria-label="People">
       <Form class="row wrap" onSubmit={() => open(typed)}>
-        <Field label="Search" placeholder="Name or number" bare required value={typed} onInput={setTyped} />
+        <Field
+          label="Search"
+          placeholder={may.value.readAll ? "Search people and messages" : "Name or number"}
+          bare
+          required
+          value={typed}
+          onInput={setTyped}
+        />
         <Segments label="Show" value={filter} choices={FILTERS} onChange={setFilter} />
         <Select label="Holder" value={assignee} choices={ASSIGNEES} onChange={setAssignee} />
       </Form>
-      <Paged<PersonInfo>
-        key={JSON.stringify(query)}
-        path="v1/people"
-        what="the people"
-        query={query}
-        empty={empty}
-        denied={denied}
-        endsAt={endsAt}
-      >
-        {(people) => (
-          <nav aria-label="People list" onKeyDown={moveFocus}>
-            {people.map((person) => (
-              <Row key={person.name} person={person} isCurrent={person.name === current} />
-            ))}
+      <div class="results" onKeyDown={moveFocus}>
+        {searchesMessages && <h2>People</h2>}
+        <Paged<PersonInfo>
+          key={JSON.stringify(query)}
+          path="v1/people"
+          what="the people"
+          query={query}
+          empty={empty}
+          denied={denied}
+          endsAt={endsAt}
+        >
+          {(people) => (
+            <nav aria-label="People list">
+              {people.map((person) => (
+                <Row key={person.name} person={person} isCurrent={person.name === current} />
+              ))}
+            </nav>
+          )}
+        </Paged>
+        {searchesMessages && (
+          <nav aria-label="Matching messages">
+            <h2>Messages of all people</h2>
+            <MessageSearch key={search} search={search} />
           </nav>
         )}
-      </Paged>
+      </div>
     </section>
   );
 }
@@ -86,17 +106,23 @@ async function open(search: string): Promise<void> {
   const { items } = await call<Page<PersonInfo>>("GET", "v1/people", { query: { search } }).catch(() => ({
     items: [],
   }));
-  if (items.length === 0 || items.some(({ name }) => name === search)) go(chatLink(search));
+  // Words that name nobody are a search in messages, whose results must stay in view.
+  const exists = (): Promise<boolean> =>
+    call("GET", "v1/people/-", { query: { person: search } }).then(
+      () => true,
+      () => !may.value.readAll,
+    );
+  if (items.some(({ name }) => name === search) || (items.length === 0 && (await exists()))) go(chatLink(search));
   else if (items.length === 1) go(chatLink(items[0]?.name ?? search));
   else document.querySelector<HTMLElement>(".people nav a")?.focus();
 }
 
 function moveFocus(event: KeyboardEvent): void {
-  const { previousElementSibling: ArrowUp, nextElementSibling: ArrowDown } = event.target as Element;
-  const next = { ArrowUp, ArrowDown }[event.key];
-  if (!(next instanceof HTMLElement)) return;
+  const links = [...document.querySelectorAll<HTMLElement>(".people nav a")];
+  const [at, step] = [links.indexOf(event.target as HTMLElement), { ArrowUp: -1, ArrowDown: 1 }[event.key]];
+  if (at === -1 || step === undefined) return;
   event.preventDefault();
-  next.focus();
+  links[at + step]?.focus();
 }
 
 function Row({ person, isCurrent }: { person: PersonInfo; isCurrent: boolean }): VNode {

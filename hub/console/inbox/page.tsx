@@ -1,6 +1,6 @@
 import { signal } from "@preact/signals";
 import type { VNode } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useRef } from "preact/hooks";
 import { Icon } from "../../../common/console/parts/icon.tsx";
 import { Empty, Page, Tabs } from "../../../common/console/parts/layout.tsx";
 import { clusterTime } from "../../../common/console/requests/clock.ts";
@@ -13,16 +13,13 @@ import { formatInteger } from "../../../common/console/text/numbers.ts";
 import type { Conversation, PersonInfo, PersonPatch } from "../../history/model/schema.ts";
 import { call } from "../api.ts";
 import { author } from "../author.ts";
-import { Messages, useChat } from "../chat.tsx";
 import { Paged, REFRESH_MS } from "../lists.tsx";
+import { usePermissions } from "../permissions.ts";
 import { chatLink, handlingOf, isSilenced, nameOf } from "../text.ts";
-import { audienceOf } from "./audience.ts";
 import { PersonDetails } from "./details.tsx";
-import { draftOf, pruneDrafts } from "./drafts.ts";
-import { FailedTurn } from "./failed-turn.tsx";
+import { pruneDrafts } from "./drafts.ts";
 import { Avatar, PeopleList } from "./list.tsx";
-import { Reply } from "./reply.tsx";
-import { TemplateDialog } from "./template.tsx";
+import { Thread } from "./thread.tsx";
 
 const showsDetails = signal(false);
 
@@ -45,6 +42,7 @@ function Person({ name, me }: { name: string; me: string }): VNode {
   // The name and the details of an erased person must not stay on the screen.
   const person = loaded.error?.code === "CONCORD_NOT_FOUND" ? undefined : loaded.data;
   useEffect(() => void pruneDrafts(), [person?.historyId]);
+  const mayWrite = usePermissions({ person: person?.name ?? name })?.write === true;
   const saving = useSave();
   const change = (body: PersonPatch, ...more: PersonPatch[]): void =>
     void saving
@@ -78,18 +76,18 @@ function Person({ name, me }: { name: string; me: string }): VNode {
         </div>
         {person && (
           <div class="row actions">
-            {me !== "" && person.heldBy !== me && (
+            {mayWrite && me !== "" && person.heldBy !== me && (
               <button onClick={() => change({ handledBy: "human", heldBy: me })} children="Take over" />
             )}
-            {isHuman && <button onClick={() => change({ handledBy: "bot" })} children="Hand back" />}
-            {isSilent && (
+            {mayWrite && isHuman && <button onClick={() => change({ handledBy: "bot" })} children="Hand back" />}
+            {mayWrite && isSilent && (
               // Only the end of a takeover ends a silence.
               <button
                 onClick={() => change({ handledBy: "human", heldBy: me }, { handledBy: "bot" })}
                 children="Hand back"
               />
             )}
-            {(isHuman || person.waitingSince !== undefined) && (
+            {mayWrite && (isHuman || person.waitingSince !== undefined) && (
               <button onClick={() => change({ done: true, seen: person.changed })} children="Mark as done" />
             )}
             <button aria-label="Details" aria-pressed={showsDetails.value} onClick={toggleDetails}>
@@ -106,7 +104,7 @@ function Person({ name, me }: { name: string; me: string }): VNode {
         </Paged>
         {conversation !== "" && <Thread key={conversation} name={name} conversation={conversation} person={person} />}
       </div>
-      {person && showsDetails.value && <PersonDetails person={person} change={change} />}
+      {person && showsDetails.value && <PersonDetails person={person} change={mayWrite ? change : undefined} />}
     </section>
   );
 }
@@ -137,31 +135,4 @@ function ConversationTabs(props: {
     isCurrent: name === current,
   }));
   return tabs.length === 1 && tabs[0]?.isCurrent === true ? null : <Tabs label="Conversations" tabs={tabs} />;
-}
-
-function Thread(props: { name: string; conversation: string; person: PersonInfo | undefined }): VNode {
-  const { name, conversation, person } = props;
-  const chat = useChat(name, conversation);
-  const [isChoosing, setChoosing] = useState(false);
-  // A copy from a group has the group's address, and a reply to the person must not go there.
-  const { account, address: to } = chat.data?.messages.findLast((each) => each.address && !each.group) ?? {};
-  const target = { person: name, conversation, account, to };
-  const onTemplate = account === undefined ? undefined : () => setChoosing(true);
-  return (
-    <>
-      <Messages chat={chat} empty="This conversation has no messages." onTemplate={onTemplate} />
-      {person?.waitingSince !== undefined && (person.handledBy !== "human" || person.handoverReason === "failed") && (
-        <FailedTurn person={person.name} since={person.waitingSince} />
-      )}
-      {chat.data && person && (
-        <Reply
-          target={target}
-          audience={audienceOf(chat.data.messages, person.conversation === conversation, account, to)}
-          draft={draftOf(person, conversation)}
-          onTemplate={onTemplate}
-        />
-      )}
-      {isChoosing && <TemplateDialog target={target} onClose={() => setChoosing(false)} />}
-    </>
-  );
 }

@@ -166,22 +166,18 @@ test("hub: a campaign is paused, resumed, retried and cancelled, and the overvie
   await sees(main(page), /spring\s+Cancelled.*Cancelled: \d/s);
 });
 
-test("hub: a token that may only read one person gets an explanation on every page", async () => {
+test("hub: a token that may only read one person is offered nothing else", async () => {
   await using hub = await startTestHub();
   await hub.call(hub.token, "POST /v1/hooks/sandbox", { messages: [{ from: "ann", text: "Hello" }] });
   const token = await hub.user("reader", "read hub/person/sandbox:ann");
   const page = await signedIn({ url: hub.url, token }, "#/activity");
-  await sees(main(page), "requires permission to read all people");
-  await goTo(page, "#/campaigns");
-  await sees(main(page), "only the campaigns of accounts with which you may send");
-  await goTo(page, "#/conversations");
+  await sees(page.getByRole("navigation", { name: "Pages", exact: true }), /^Conversations\s+Concord/);
   await sees(main(page), "cannot list people");
   await field(page, "Search").fill("sandbox:ann");
   await page.keyboard.press("Enter");
-  await field(page, "Reply through sandbox").fill("Hi");
-  await page.keyboard.press("Enter");
-  await sees(main(page), /Not sent.*hub\/account\/sandbox/s);
-  await expect.poll(() => field(page, "Reply through sandbox").inputValue()).toBe("Hi");
-  await button(page, "Take over").click();
-  await sees(main(page), /Not saved.*lacks the permission/s);
+  await sees(main(page), /Hello.*You may not reply through sandbox/s);
+  await button(page, "Details").click();
+  expect(await page.getByRole("region", { name: "Conversation" }).getByRole("button").allInnerTexts()).toEqual([
+    "Details",
+  ]);
 });

@@ -49,7 +49,7 @@ test("hub: an agent signs in, keeps a draft when the session ends, and signs out
   const second = await profile.tab(hub.url, "#/conversations");
   await button(second, "Preferences").click();
   await button(second, "Sign out").click();
-  await field(page, "Password or token").waitFor({ timeout: WAIT_MS });
+  await field(page, "Password").waitFor({ timeout: WAIT_MS });
   expect((await hub.call(token, "GET /v1/me")).status).toBe(401);
 });
 

@@ -35,9 +35,10 @@ test("hub: a new user signs in behind a path prefix, chats with the keyboard, an
   profile.context.on("request", (request) => urls.push(request.url()));
   const page = await profile.context.newPage();
   await page.goto(`${url}/`);
-  await field(page, "Password or token").fill("cnc_wrong");
+  await field(page, "Password").fill("cnc_wrong");
   await page.keyboard.press("Enter");
-  await sees(page.getByRole("alert"), "The token is invalid");
+  await sees(page.getByRole("alert"), "If you have entered a token, it is invalid");
+  await page.getByText("sign in with a token").click();
   await signInToHub(page, await run(page));
 
   await tabTo(page, field(page, "Message"));
@@ -59,7 +60,7 @@ test("hub: a new user signs in behind a path prefix, chats with the keyboard, an
   await second.goto(`${url}/console`);
   await button(second, "Preferences").click();
   await button(second, "Sign out").click();
-  await field(page, "Password or token").waitFor();
+  await field(page, "Password").waitFor();
   expect(urls.filter((each) => each.includes(hub.token) || !each.startsWith(`${url}/`))).toEqual([]);
 });
 
@@ -116,7 +117,7 @@ test("hub: renders untrusted text as text, only downloads files, and loads nothi
   await page.getByText("Native content").click();
   await sees(log(page), `"${html}": "${html}"`);
   const links = await log(page).getByRole("link").allInnerTexts();
-  expect(links).toEqual(["https://example.org/a", `${hub.serviceUrl}/a.png`, "Track"]);
+  expect(links).toEqual(["https://example.org/a", `Photo at ${new URL(hub.serviceUrl).host}`, "Track"]);
   const [file] = await Promise.all([page.waitForEvent("download"), button(page, "Download a.svg").click()]);
   expect(await readFile(await file.path(), "utf8")).toBe(svg);
   await field(page, "Reply through sandbox").fill("Received");
@@ -133,7 +134,7 @@ test("hub: handles a lost connection, a lost response, missing permissions and a
   const proxy = proxyBelow("", hub);
   const port = await listening(proxy);
   const page = await signedIn({ url: `http://127.0.0.1:${port}`, token }, "#/accounts");
-  await sees(main(page), 'lacks the permission to read "hub/admin"');
+  await sees(main(page), "cannot list people");
   await goTo(page, "#/sandbox");
   await sees(log(page), "No messages yet");
 

@@ -72,6 +72,12 @@ const CUSTOMERS = [
   ["Maximiliane Freifrau von Hohenberg-Lichtenstein", "I need an invoice with my VAT number.", "I have sent it."],
 ] as const;
 
+const SAVED_REPLIES = {
+  hours: "We answer from Monday to Friday, 9:00 to 17:00.",
+  refund: "We have refunded your order. The money should arrive within five working days.",
+  returns: "You can return any item within 30 days.\nPrint your label at https://shop.example/returns.",
+};
+
 /** Fills a week of a shop: questions and answers, a failure, a reminder and two campaigns. */
 export async function fillShop(hub: HubWithService, mock: MockWhatsApp, page: Page): Promise<void> {
   const shop = await addShop(hub, mock);
@@ -96,6 +102,11 @@ export async function fillShop(hub: HubWithService, mock: MockWhatsApp, page: Pa
   await shop.answer(ANN, "I am sorry to hear that! Could you send a photo?", 8 * MINUTE);
   await shop.write(ANN, "Ann Example", shop.file("image", "lamp.jpg", "image/jpeg", await photo(page)), 5 * MINUTE);
   await shop.write(ANN, "Ann Example", shop.file("audio", "note.wav", "audio/wav", voiceNote(7)), 4 * MINUTE);
+  await hub.call("POST", `/v1/people/whatsapp:${ANN}/notes`, {
+    text: "Second broken parcel this year. Replace it for free.",
+  });
+  for (const [name, text] of Object.entries(SAVED_REPLIES))
+    await hub.call("PUT", `/v1/saved-replies/${name}`, { text });
   await hub.call("POST", "/v1/people/web:1017/messages", {
     role: "user",
     text: "Where is my order?",
@@ -110,6 +121,12 @@ export async function fillShop(hub: HubWithService, mock: MockWhatsApp, page: Pa
   await hub.call("PATCH", `/v1/people/whatsapp:${JONAS}`, { handledBy: "human", heldBy: "Maria" });
   await hub.call("POST", "/v1/people/web:2044/messages", {
     messages: [
+      {
+        conversation: "support",
+        role: "user",
+        text: "Does the lamp come with a bulb?",
+        time: new Date(Date.now() - 8 * MINUTE),
+      },
       { conversation: "support", role: "user", text: "Can I pay by invoice?", time: new Date(Date.now() - 7 * MINUTE) },
       {
         conversation: "support",

@@ -13,7 +13,7 @@ export async function tourHub(profile: Profile, look: Visitor): Promise<void> {
     await page.getByText(text).first().waitFor();
     await visit(page, `hub-${name}`, look);
   };
-  await view("sign-in", "Root's token");
+  await view("sign-in", "Sign in to answer");
   await signInToHub(page, hub.token);
 
   await fillShop(hub, whatsapp, page);
@@ -23,6 +23,22 @@ export async function tourHub(profile: Profile, look: Visitor): Promise<void> {
   await page.getByRole("img", { name: "lamp.jpg" }).waitFor();
   await field(page, "Reply through shop").fill("Thank you, Ann. A new lamp leaves today.\nYou can keep the old one.");
   await view("inbox", "note.wav");
+  await field(page, "Reply through shop").fill("/re");
+  await view("suggestions", "You can return");
+  await button(page, "Saved replies …").click();
+  await view("saved-replies", "Your whole team shares");
+  await button(page, "Edit returns").click();
+  await view("saved-reply", "A short word");
+  for (const name of ["Cancel", "Close"]) await button(page, name).click();
+  await button(page, "Private note").click();
+  await field(page, "Search").fill("lamp");
+  await page.getByRole("link", { name: "arrived broken" }).last().click();
+  await view("note", "Only your team sees");
+  await page.setViewportSize({ width: 390, height: 844 });
+  await page.getByRole("link", { name: "All people" }).click();
+  await view("search", "Messages of all people");
+  await field(page, "Search").fill("");
+  await page.getByRole("link", { name: "Ann Example" }).filter({ hasText: "Waiting" }).click();
   await button(page, "Details").click();
   await view("details", "Linked histories");
   await button(page, "Details").click();
@@ -35,8 +51,10 @@ export async function tourHub(profile: Profile, look: Visitor): Promise<void> {
   await view("alerts", "Play a sound");
   await page.keyboard.press("Escape");
   await page.getByRole("link", { name: "Jonas Weber" }).click();
-  await view("failure", "Reply window closed");
-  await button(page, "Send a template …").click();
+  const animation = { name: "how-to.gif", mimeType: "image/gif", buffer: Buffer.from("GIF89a") };
+  await page.locator("input[type=file]").setInputFiles(animation);
+  await view("failure", "sent as a document");
+  await button(page, "Send a template …").last().click();
   await page.getByLabel("Template", { exact: true }).selectOption("order_update (en_US)");
   await field(page, "{{1}}").fill("Jonas");
   await view("template", "Hi Jonas");
@@ -66,6 +84,9 @@ export async function tourHub(profile: Profile, look: Visitor): Promise<void> {
   const { id } = await hub.send("ben", { text: "Sorry! Here is your label.", files: [await upload.json()] });
   await hub.say("ben", { senderName: "Ben", reaction: "♥", replyTo: id });
   await hub.say("ben", { senderName: "Ben", location: { latitude: 59.91, longitude: 10.75, name: "Home" }, floor: 2 });
+  const markdown =
+    "We collect it **for free**:\n\n- Friday\n- Monday\n\n| Item | Refund |\n|---|---|\n| Lamp | 49.00 |";
+  await hub.send("ben", { text: markdown, format: "markdown" });
   await hub.send("ben", { template: { name: "pickup_booked", language: "en", values: ["Friday"] } });
   await hub.call("POST", "/v1/people/sandbox:ben/messages", { conversation: "notes", text: "Second return" });
   await hub.send("unreachable", { text: "Your order has shipped." });

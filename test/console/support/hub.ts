@@ -12,9 +12,14 @@ export const button = (within: Page | Locator, name: string): Locator =>
 export const field = (page: Page, name: string): Locator => page.getByLabel(name, { exact: true });
 
 export async function signInToHub(page: Page, token: string): Promise<void> {
-  await field(page, "Password or token").fill(token);
+  await field(page, "Password").fill(token);
   await page.keyboard.press("Enter");
-  await field(page, "Password or token").waitFor({ state: "detached" });
+  await field(page, "Password").waitFor({ state: "detached" });
+}
+
+export async function signInAsAgent(page: Page, { name, password }: { name: string; password: string }): Promise<void> {
+  await field(page, "Name").fill(name);
+  await signInToHub(page, password);
 }
 
 /** Starts a hub with short retry times, and a server that acts as both a channel and an application. */

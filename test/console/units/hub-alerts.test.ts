@@ -64,8 +64,15 @@ test("the reply box warns in a conversation in which the customer has never writ
   expect(audienceOf([message({ role: "user" })], false).join()).toMatch(/web chat/);
 });
 
-test("only a whole answer that has not failed is previewed as ours", () => {
+test("only a whole answer that has not failed is previewed with its author", () => {
   const statuses = ["sent", "complete", "open", "interrupted", "failed"] as const;
-  expect(statuses.map(answer).map(prefixOf)).toEqual(["You: ", "You: ", "Writing: ", "Interrupted: ", "Failed: "]);
+  expect(statuses.map(answer).map(prefixOf)).toEqual([
+    "Application: ",
+    "Application: ",
+    "Writing: ",
+    "Interrupted: ",
+    "Failed: ",
+  ]);
+  expect(prefixOf({ ...answer("sent"), sender: "Maria" })).toBe("Maria: ");
   expect(prefixOf(question(1))).toBe("");
 });

@@ -16,7 +16,8 @@ test("the hub serves its console without a token, and reveals no default of a co
   expect(await page.text()).toContain("<title>Concord hub</title>");
   const { "content-security-policy": policy, ...others } = CONSOLE_HEADERS;
   expect(Object.fromEntries(page.headers)).toMatchObject(others);
-  const added = "media-src blob:; img-src blob: ";
+  const media = "blob: https://*.fbsbx.com https://*.fbcdn.net https://*.cdninstagram.com";
+  const added = `media-src ${media}; img-src ${media} `;
   expect(page.headers.get("content-security-policy")?.replace(added, "img-src ")).toBe(policy);
   expect((await get("/console/", { "if-none-match": page.headers.get("etag") })).status).toBe(304);
   expect((await get("/console/..%2F..%2Fpackage.json")).status).toBe(404);

@@ -1,0 +1,95 @@
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { Form } from "../../../common/console/parts/form.tsx";
+import { Icon } from "../../../common/console/parts/icon.tsx";
+import { type Loaded, useLoad } from "../../../common/console/requests/load.ts";
+import { useSave } from "../../../common/console/requests/save.ts";
+import { SaveNote, Submit } from "../../../common/console/saving.tsx";
+import { Time } from "../../../common/console/time.tsx";
+import type { Note } from "../../history/model/access-schema.ts";
+import { MessageText } from "../../message-text/message-text.tsx";
+import { call } from "../api.ts";
+import { author } from "../author.ts";
+import { DeleteDialog } from "../lists.tsx";
+import { may } from "../permissions.ts";
+import { readable } from "../text.ts";
+import type { DraftText } from "./drafts.ts";
+import { isSubmitKey } from "./reply.tsx";
+
+const PATH = "v1/people/-/notes";
+/** No stream reports a note, so that none can reach a customer. */
+const REFRESH_MS = 5000;
+
+/** The data is undefined if the user may not read notes. */
+export function useNotes(person: string): Loaded<Note[] | undefined> {
+  const isAllowed = may.value.agent || may.value.readAdmin;
+  const load = async (signal: AbortSignal): Promise<Note[] | undefined> =>
+    isAllowed ? (await call<{ items: Note[] }>("GET", PATH, { query: { person }, signal })).items : undefined;
+  return useLoad(load, [person, isAllowed], REFRESH_MS);
+}
+
+export function NoteBubble(props: { note: Note; mayDeleteAny: boolean; onChange: () => void }): VNode {
+  const { id, person, text, time, author: user, authorName } = props.note;
+  const [isDeleting, setDeleting] = useState(false);
+  const onClose = (): void => {
+    setDeleting(false);
+    props.onChange();
+  };
+  return (
+    <article class="bubble private">
+      <b class="row small">
+        <Icon name="lock" /> Private note
+      </b>
+      <MessageText text={text} escape={readable} />
+      <div class="row wrap muted small">
+        <bdi>{readable(authorName ?? user ?? "Agent")}</bdi>
+        <Time ms={Date.parse(time)} />
+        {(props.mayDeleteAny || user === author().me) && (
+          <button class="plain end" aria-label="Delete note" onClick={() => setDeleting(true)} children="Delete …" />
+        )}
+      </div>
+      {isDeleting && (
+        <DeleteDialog what="note" text={text} path={`${PATH}/-`} query={{ person, id }} onClose={onClose} />
+      )}
+    </article>
+  );
+}
+
+/** This form shares no field and no request with that of replies, so neither can send the other's text. */
+export function NoteForm(props: {
+  person: string;
+  draft: DraftText;
+  isShown: boolean;
+  onAdded: () => void;
+}): VNode | null {
+  const [readText, setText] = props.draft;
+  const [text, saving] = [readText(), useSave()];
+  const submit = async (): Promise<void> => {
+    if (saving.isBusy || text.trim() === "") return;
+    setText("");
+    const add = (id: string): Promise<Note> =>
+      call("POST", PATH, { query: { person: props.person }, body: { id, text: text.trim() } });
+    if ((await saving.run(add)).state === "saved") props.onAdded();
+    else setText(`${text}\n${readText()}`.trim());
+  };
+  if (!props.isShown) return null;
+  return (
+    <Form class="stack tight" onSubmit={submit}>
+      <SaveNote saving={saving} />
+      <small id="audience" class="row">
+        <Icon name="lock" /> Only your team sees this note. The customer and the bots do not.
+      </small>
+      <textarea
+        class="prose"
+        value={text}
+        placeholder="Write a private note for your team"
+        aria-label="Private note"
+        aria-describedby="audience"
+        dir="auto"
+        onKeyDown={(event) => void (isSubmitKey(event) && submit())}
+        onInput={(event) => setText(event.currentTarget.value)}
+      />
+      <div class="row" children={<Submit saving={saving}>Add note</Submit>} />
+    </Form>
+  );
+}
