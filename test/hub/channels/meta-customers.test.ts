@@ -12,7 +12,7 @@ const isForProfile = ({ path }: MockRequest): boolean => /\/2\d{16}$/.test(path)
 
 describe.each([MockMessenger, MockInstagram])("the names of $name", (Mock) => {
   async function start() {
-    const warn = vi.fn<(message: string, fields: object) => void>();
+    const warn = vi.fn<typeof SILENT_LOGGER.warn>();
     const hub = await startWith<MockMessenger>(new Mock(), {}, { ...SILENT_LOGGER, warn });
     const { mock } = hub;
     for (const id of [ANN, BOB]) mock.profiles.set(id, { name: `Name ${id.at(-1)}`, username: `user_${id.at(-1)}` });
@@ -26,7 +26,7 @@ describe.each([MockMessenger, MockInstagram])("the names of $name", (Mock) => {
       named: (id: string) => expect.poll(() => nameOf(id)).toBe(`Name ${id.at(-1)}`),
       write: (id: string) => hub.deliver(mock.message(id, "Hello")),
       asked: (id: string) => mock.requests.filter(({ path }) => path.endsWith(`/${id}`)).length,
-      warnings: () => warn.mock.calls.filter(([, fields]) => "step" in fields && fields.step === "profile"),
+      warnings: () => warn.mock.calls.filter(([, fields]) => fields?.["step"] === "profile"),
     };
   }
 
