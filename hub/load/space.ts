@@ -17,7 +17,7 @@ export const DISK = { part: 0.2, keptBytes: 256 * MIB, marginBytes: 1024 * MIB }
 /** The reserve and the margin as fractions of the store's quota. `ofMemory` caps an embedded store's quota. */
 export const QUOTA = { kept: 0.05, margin: 0.1, ofMemory: 0.6 } as const;
 /** Notes stay in the store, so they are rejected above this fraction of its quota. The rest is left for messages. */
-const NOTES_QUOTA = 0.7;
+export const NOTES_QUOTA = 0.7;
 /**
  * How many times a journal entry counts on disk. Until it is trimmed, it is also in the store's log and in two
  * checkpoints, and needs space in the next checkpoint.

@@ -37,6 +37,7 @@ import { DEFAULT_LIMITS as SQL_LIMITS } from "../../hub/history/sql/runner.ts";
 import { ENTRIES_MAX, EXPANSION_FREE_BYTES, EXPANSION_MAX } from "../../hub/history/transfer/zip.ts";
 import { DEPTH_MAX, ENTRY_CHARACTERS_MAX } from "../../hub/history/transfer/text.ts";
 import { WINDOW_BYTES } from "../../hub/history/transfer/writer.ts";
+import { NOTES_QUOTA } from "../../hub/load/space.ts";
 import { CHANNEL_LIMITS } from "./channel-limits.ts";
 import { SHARE_LIMIT_GROUPS } from "./share-limits.ts";
 import { largestAccepted } from "./largest-accepted.ts";
@@ -80,11 +81,6 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
       { what: "People in `copyTo`", bound: countText(LIMITS.copies), beyond: INVALID },
       { what: "`attributes` of a person", bound: bytesText(ATTRIBUTES_BYTES), beyond: TOO_LARGE },
       {
-        what: "Private notes",
-        bound: `${countText(LIMITS.noteCharacters)} characters each, and ${bytesText(LIMITS.notesBytes)} for each person`,
-        beyond: "Rejected, as are all notes while the store is 70% full.",
-      },
-      {
         what: "Saved replies",
         bound: `${countText(SAVED_REPLIES_MAX)}, each with ${countText(SAVED_REPLY_CHARACTERS)} characters`,
         beyond: "Rejected.",
@@ -93,6 +89,14 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
         what: "Histories that are [linked](../hub/links.md) to each other",
         bound: countText(LIMITS.linkedHistories),
         beyond: "Rejected with `CONCORD_CONDITION_FAILED`.",
+      },
+      { what: "Text of a private note", bound: `${countText(LIMITS.noteCharacters)} characters`, beyond: INVALID },
+      {
+        what: "Private notes about a person",
+        bound: bytesText(LIMITS.notesBytes),
+        beyond:
+          "Rejected with `CONCORD_CONDITION_FAILED`. " +
+          `A store that is over ${100 * NOTES_QUOTA}% full rejects all new notes with \`CONCORD_NO_SPACE\`.`,
       },
       { what: "JSON nesting", bound: `${LIMITS.jsonDepth} levels`, beyond: INVALID },
       { what: "Messages per batch, to append or to send", bound: countText(LIMITS.batchMessages), beyond: INVALID },
