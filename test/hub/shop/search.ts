@@ -3,6 +3,7 @@ import { AGENT_EVENTS } from "./agent-events.ts";
 import { CUSTOMER_EVENTS } from "./customer-events.ts";
 import { DATA_EVENTS } from "./data-events.ts";
 import { OPERATIONS_EVENTS, repair, setFull } from "./operations-events.ts";
+import { checkNotes, NOTE_EVENTS } from "./private-notes.ts";
 import { SENDING_EVENTS, setCampaign } from "./sending-events.ts";
 import { Shop } from "./shop.ts";
 import type { Deployment } from "./site.ts";
@@ -11,10 +12,12 @@ import type { Events, Step } from "./step.ts";
 import { CHANNELS, HUMANS, Violation } from "./world.ts";
 
 const SHOP_EVENTS: Events = { ...CUSTOMER_EVENTS, ...SENDING_EVENTS, ...DATA_EVENTS, ...OPERATIONS_EVENTS };
-const EVENTS: Events = { ...SHOP_EVENTS, ...STAFF_EVENTS, ...AGENT_EVENTS };
+const EVENTS: Events = { ...SHOP_EVENTS, ...STAFF_EVENTS, ...AGENT_EVENTS, ...NOTE_EVENTS };
 const STEPS = 36;
 const STAFF_STEPS = 12;
 const STAFF_CHANCE = 0.35;
+const NOTE_STEPS = 6;
+const NOTE_CHANCE = 0.5;
 /** Channels give their events whole seconds, so this keeps the steps in order. */
 const STEP_MS = 10_000;
 const KILL_CHANCE = 0.04;
@@ -99,6 +102,9 @@ export function stepsOf(seed: number): Step[] {
   const staff = ticketsOf(random.pick(STAFF_THEMES));
   for (let left = random.chance(STAFF_CHANCE) ? STAFF_STEPS : 0; left > 0; left -= 1)
     steps.splice(random.below(steps.length + 1), 0, stepFrom(staff));
+  const notes = ticketsOf(Object.keys(NOTE_EVENTS));
+  for (let left = random.chance(NOTE_CHANCE) ? NOTE_STEPS : 0; left > 0; left -= 1)
+    steps.splice(random.below(steps.length + 1), 0, stepFrom(notes));
   return steps;
 }
 
@@ -146,9 +152,11 @@ export async function play(given: readonly Step[], deployment: Deployment, waitM
       for (const event of [step.event, ...(isKilled ? ["kill"] : [])]) shop.count(event);
       if (isKilled) promises.forget();
       await promises.check();
+      await checkNotes(shop);
     }
     result.story.push("Every trouble ends.");
     await recover(shop);
+    await checkNotes(shop);
     return result;
   } catch (error) {
     const { message, stack } = error as Error;

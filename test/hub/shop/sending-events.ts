@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Turn } from "../../../hub/client/index.ts";
 import { longTextOf } from "./promises.ts";
 import { offersPartial } from "./data-events.ts";
+import { checkNoNote } from "./private-notes.ts";
 import type { Shop } from "./shop.ts";
 import { chosen, type Event, type Events, type Step } from "./step.ts";
 import { channelOf, type Human, HUMANS, isGroupChat, isRemoved, type Note, pathOf, Violation } from "./world.ts";
@@ -195,7 +196,9 @@ const answer: Event = async (shop) => {
     shop.staff.checkTurn(person);
     const human = world.notesIn(text)[0]?.human;
     if (human === undefined || isGroupChat(person)) return "the bot skips a turn";
-    promises.checkShownTo(human, "a turn", JSON.stringify([messages, await turn.modelMessages()]));
+    const context = JSON.stringify([messages, await turn.modelMessages()]);
+    promises.checkShownTo(human, "a turn", context);
+    checkNoNote("a model's context", context);
     const channel = channelOf(person);
     const note = world.note({
       human,

@@ -37,6 +37,12 @@ test("an erasure that a full store has delayed leaves a later group chat alone",
   return expectPromisesKept(events.map((event) => ({ event, human: "ann", channel: "sms", choice: 0 })));
 });
 
+test("a private note is shown to nobody, and outlasts a restore but no erasure", () => {
+  const events = ["write", "write a private note", "look for private notes", "bot's turn", "backup"];
+  events.push("delete a private note", "restore", "erase", "restore", "write");
+  return expectPromisesKept(events.map((event) => ({ event, human: "ann", channel: "sms", choice: 1 })));
+});
+
 test("shrinking keeps only the steps that break the same rule", async () => {
   const steps = stepsOf(1);
   const [first, second, other] = [steps[3]!, steps[20]!, steps[30]!];
