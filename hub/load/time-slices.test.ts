@@ -4,13 +4,18 @@ import { callerSlice, noteConnection, personSlice, type Size } from "./time-slic
 
 // The clock advances only with the work, so no result depends on the machine's load.
 let nowMs = 0;
+let pausedMs = 0;
 const work = (ms: number): void => void (nowMs += ms);
 
 beforeEach(async () => {
   await setImmediate();
   nowMs = Math.ceil(Math.max(nowMs, performance.now()));
-  const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
-  return () => clock.mockRestore();
+  vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  vi.spyOn(process, "threadCpuUsage").mockImplementation((since) => ({
+    user: 1000 * (nowMs - pausedMs) - (since?.user ?? 0),
+    system: 0,
+  }));
+  return () => vi.restoreAllMocks();
 });
 
 test("a short queue does not wait for a long one, nor a caller for many people", async () => {
@@ -101,3 +106,14 @@ test.each([
     await slice;
   },
 );
+
+test("a step in which the process was paused does not count against its lane", async () => {
+  for (let step = 0; step < 4; step++) {
+    await callerSlice("paused");
+    work(100);
+    pausedMs += 99;
+    await setImmediate();
+  }
+  noteConnection();
+  expect(callerSlice("paused")).toBeUndefined();
+});

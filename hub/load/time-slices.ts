@@ -91,6 +91,8 @@ let sliceStartMs: number | undefined;
 let stepLane: string | undefined;
 let stepStartMs = 0;
 let longStepMs = LONG_STEP_MS;
+/** The processor time of this thread, at most one slice before the current step began. */
+let sample = { atMs: -Infinity, cpu: process.threadCpuUsage() };
 let isStepTimed = false;
 let rest: NodeJS.Timeout | undefined;
 let isServing = false;
@@ -159,6 +161,7 @@ const afterStep = (callback: () => void): void => queueMicrotask(() => process.n
 function beginStep(lane: string, mayBeGroup: boolean): void {
   stepLane = lane;
   stepStartMs = performance.now();
+  if (stepStartMs - sample.atMs > SLICE_MS) sample = { atMs: stepStartMs, cpu: process.threadCpuUsage() };
   longStepMs = mayBeGroup ? LONG_GROUP_MS : LONG_STEP_MS;
   if (isStepTimed) return;
   isStepTimed = true;
@@ -172,7 +175,11 @@ function endStep(nowMs: number): void {
   const lane = stepLane;
   stepLane = undefined;
   if (lane === undefined || nowMs - stepStartMs < longStepMs) return;
-  const totalMs = longStepsMs(lane, nowMs) + nowMs - stepStartMs;
+  // A step is not long because the process had no processor, as when it has used up the quota of its container.
+  const { user, system } = process.threadCpuUsage(sample.cpu);
+  const stepMs = Math.min(nowMs - stepStartMs, (user + system) / 1000);
+  if (stepMs < longStepMs) return;
+  const totalMs = longStepsMs(lane, nowMs) + stepMs;
   LONG_STEPS.set(lane, { totalMs, lastMs: nowMs });
   for (const each of LONG_STEPS.keys()) if (longStepsMs(each, nowMs) === 0) LONG_STEPS.delete(each);
   if (totalMs < HEAVY_MS) return;
@@ -186,7 +193,7 @@ function endStep(nowMs: number): void {
       rest = undefined;
       serveSoon();
     },
-    Math.min(REST_MS_MAX, (nowMs - stepStartMs - SLICE_MS) / 2),
+    Math.min(REST_MS_MAX, (stepMs - SLICE_MS) / 2),
   );
 }
 

@@ -6,7 +6,7 @@ import { writeAsOwner } from "../../cluster/ownership.ts";
 import type { Failure, Message, Person } from "../../history/internal.ts";
 import { type Context, type Pointer, rowFor } from "../context.ts";
 import type { Backlog, Changed } from "../queue/backlog.ts";
-import { pagesBelow } from "../queue/rows.ts";
+import { paceRows, pagesBelow } from "../queue/rows.ts";
 
 /** How long the rows of failed messages are kept, and campaigns that have no waiting messages or changes. */
 export const KEEP_MS = 30 * 86_400_000;
@@ -83,6 +83,7 @@ export class Ledger {
     return saving.run(async () => {
       for (const rest = [...news]; rest.length > 0;) {
         const batch = rest.splice(-TXN_MESSAGES);
+        await paceRows(batch.length);
         await this.#count(backlog, new Map(batch), false);
         for (const [key, each] of batch) if (news.get(key) === each) news.delete(key);
       }

@@ -3,11 +3,14 @@ import { InvariantError } from "../../../common/assert.ts";
 import type { Logger } from "../../../common/observability/log.ts";
 import { isMoved } from "../../cluster/ownership.ts";
 import { STORAGE_CODES } from "../../history/internal.ts";
+import { BulkLane } from "../../load/bulk-lanes.ts";
 import { personSlice, sizeOf } from "../../load/time-slices.ts";
 import type { Task } from "./backlog.ts";
 import type { Backlogs } from "./backlogs.ts";
 import type { SharedPace } from "./pace.ts";
 import { type Attempt, type Outcome, Queue, type Timing } from "./queue.ts";
+
+const BULK_TASKS = new BulkLane(16);
 
 /** One kind of work. */
 export interface Worker {
@@ -95,7 +98,7 @@ export class Queues {
     const run = async (task: Task, attempt: Attempt): Promise<Outcome> => {
       try {
         // A batch starts hundreds of tasks at once, which must not run in one iteration of the event loop.
-        await personSlice(key, sizeOf(task.bytes));
+        await (task.isBulk === true ? BULK_TASKS.wait() : personSlice(key, sizeOf(task.bytes)));
         // After a pause of the process, a timer can fire before the hub has noticed that it lost the partition.
         this.#backlogs.of(task.pseudonym);
         return await worker.run(name, task, attempt);

@@ -2,10 +2,21 @@ import { op } from "../../../node/client/store/operations.ts";
 import type { Row } from "../../../node/client/store/row.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { type Claim, writeAsOwner } from "../../cluster/ownership.ts";
+import { BulkLane } from "../../load/bulk-lanes.ts";
 
 /** A transaction with this many operations stays below the store's limit. */
 export const TXN_OPERATIONS = 400;
 export const PAGE_KEYS = 1000;
+
+const FEW_ROWS = 16;
+const LARGE_REQUESTS = new BulkLane(1);
+
+/**
+ * Returns a promise if a request for this many rows must wait. All partitions save their rows at the same time, and an
+ * embedded store would apply them in one step.
+ */
+export const paceRows = (count: number): Promise<void> | undefined =>
+  count > FEW_ROWS ? LARGE_REQUESTS.wait() : undefined;
 
 /** Rows to put, or to delete if there is no value. */
 export type Writes = Map<string, string | undefined>;
@@ -21,6 +32,7 @@ export async function saveWrites(store: KeyValueStore, claim: Claim, pending: Wr
   for (const writes of [all.filter(([, value]) => value === undefined), all.filter(([, value]) => value !== undefined)])
     while (writes.length > 0) {
       const batch = writes.splice(-TXN_OPERATIONS);
+      await paceRows(batch.length);
       const then = batch.map(([key, value]) => (value === undefined ? op.delete({ key }) : op.put(key, value)));
       await writeAsOwner(store, claim, then);
       for (const [key, value] of batch) if (pending.get(key) === value) pending.delete(key);

@@ -1,7 +1,7 @@
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import type { Task } from "./backlog.ts";
-import { PAGE_KEYS, pagesBelow, sortable, type Writes } from "./rows.ts";
+import { paceRows, PAGE_KEYS, pagesBelow, sortable, type Writes } from "./rows.ts";
 
 /** A message that is parked in the store. The key of its row has the first three fields, and the value has the rest. */
 export interface Parked extends Pick<Task, "personId" | "position" | "pseudonym" | "isBulk"> {
@@ -104,7 +104,7 @@ export class Shelf {
     try {
       if (!(await save())) this.#rewind(from);
       while (from < boundOf(untilMs)) {
-        await personSlice(this.#prefix);
+        await paceRows(Math.min(this.count, PAGE_KEYS));
         const selection = { from: this.#prefix + from, to: this.#prefix + END };
         const { rows } = await this.#store.page(selection, { limit: PAGE_KEYS });
         for (const row of rows) {

@@ -11,6 +11,7 @@ import {
   type Message,
   type Person,
 } from "../../history/internal.ts";
+import { BulkLane } from "../../load/bulk-lanes.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import type { Context } from "../context.ts";
 import { type Destination, personAt } from "../accounts/address-resolver.ts";
@@ -24,8 +25,10 @@ import { callTyping, lastReceived } from "./typing.ts";
 
 /** The lane in which batches wait for their time slices. */
 const BATCHES = "send batches";
-/** A batch is written for this many people at a time, because their writes become durable and continue together. */
+/** A batch is written for this many people at a time, so that their writes become durable together. */
 const PARALLEL_PEOPLE = 64;
+/** A batch of bulk messages passes these stages, of which the later ones cost more for each person. */
+const BULK = { resolving: new BulkLane(128), checking: new BulkLane(48), writing: new BulkLane(16) };
 
 /** The requests of a batch that go to one person. */
 type Group = readonly [person: string, requests: readonly (Checked & Destination)[]];
@@ -126,11 +129,13 @@ export class Outbox {
 
   async #groupByPerson(requests: readonly Checked[], options: SendOptions): Promise<Group[]> {
     const counts = new Map<string, number>();
+    const lane = requests.every(isBulk) ? BULK.resolving : undefined;
     const resolved = await Promise.all(
-      requests.map(async (request) => {
+      requests.map(async (request, at) => {
         const name = personAt(request.account, request.address);
         const index = counts.get(name) ?? 0;
         counts.set(name, index + 1);
+        if (at > 0) await (lane?.wait() ?? personSlice(BATCHES, "gathered"));
         return { ...request, ...(await this.#destinationOf(request, index, options)) };
       }),
     );
@@ -162,11 +167,15 @@ export class Outbox {
 
   async #appendAll(groups: readonly Group[], options: SendOptions, isDryRun: boolean): Promise<Outcome[]> {
     const settled: Outcome[] = [];
-    for (let at = 0; at < groups.length; at += PARALLEL_PEOPLE) {
-      if (at > 0) await personSlice(BATCHES);
-      const appends = groups.slice(at, at + PARALLEL_PEOPLE).map((group) => this.#appendFor(group, options, isDryRun));
-      settled.push(...(await Promise.allSettled(appends)));
-    }
+    const lane = groups.every(([, group]) => group.every(isBulk)) ? BULK[isDryRun ? "checking" : "writing"] : undefined;
+    const remaining = groups.entries();
+    const work = async (): Promise<void> => {
+      for (const [at, group] of remaining) {
+        if (at > 0) await (lane?.wait() ?? personSlice(BATCHES, "gathered"));
+        [settled[at]] = await Promise.allSettled([this.#appendFor(group, options, isDryRun)]);
+      }
+    };
+    await Promise.all(groups.slice(0, PARALLEL_PEOPLE).map(work));
     return settled;
   }
 
@@ -179,6 +188,8 @@ export class Outbox {
     return appended;
   }
 }
+
+const isBulk = ({ input }: Checked): boolean => input.bulk === true;
 
 /** Puts the messages of all people back into the order of the batch, or throws if a person's write has failed. */
 function combined(groups: readonly Group[], outcomes: readonly Outcome[], count: number): Appended {

@@ -1,0 +1,46 @@
+import { setImmediate } from "node:timers";
+
+// Paces work that may wait, such as a campaign, so that the iterations of the event loop stay short (adr/0070).
+//
+// Time slices cannot do that, because most of the cost of a send comes in later iterations: the store's transactions,
+// the channel's response and its receipts. So more work starts only after a short iteration shows that those are done.
+
+const SHORT_ITERATION_MS = 2;
+/** A hub that is busy with other work still takes a step after this many long iterations, or after this time. */
+const STARVED = { iterations: 8, ms: 50 } as const;
+
+const ACTIVE = new Set<BulkLane>();
+let isPacing = false;
+
+/** One kind of bulk work. It limits how much starts together, and not how much is in progress. */
+export class BulkLane {
+  readonly #perStep: number;
+  readonly #waiting: (() => void)[] = [];
+
+  constructor(perStep: number) {
+    this.#perStep = perStep;
+  }
+
+  /** Resolves when one more piece of work may start. Callers continue in the order of their calls. */
+  wait(): Promise<void> {
+    ACTIVE.add(this);
+    if (!isPacing) BulkLane.#pace(0, performance.now());
+    return new Promise((resume) => this.#waiting.push(resume));
+  }
+
+  static #pace(longIterations: number, stepMs: number): void {
+    isPacing = ACTIVE.size > 0;
+    if (!isPacing) return;
+    const startMs = performance.now();
+    setImmediate(() => {
+      const nowMs = performance.now();
+      const isStarved = longIterations + 1 >= STARVED.iterations || nowMs - stepMs >= STARVED.ms;
+      if (nowMs - startMs > SHORT_ITERATION_MS && !isStarved) return BulkLane.#pace(longIterations + 1, stepMs);
+      for (const lane of ACTIVE) {
+        for (const resume of lane.#waiting.splice(0, lane.#perStep)) resume();
+        if (lane.#waiting.length === 0) ACTIVE.delete(lane);
+      }
+      BulkLane.#pace(0, nowMs);
+    });
+  }
+}
