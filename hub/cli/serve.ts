@@ -1,5 +1,5 @@
 import { type Command, Option } from "commander";
-import { setFlagsFromString } from "node:v8";
+import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import { once } from "node:events";
 import { resolve } from "node:path";
 import type { CommandIo } from "../../node/cli/context.ts";
@@ -12,7 +12,7 @@ import { jsonLogger, type LogLevel } from "../../common/observability/log.ts";
 import { packagePath } from "../../common/package.ts";
 import { shellWord } from "../../common/text/shell.ts";
 import { MECHANISMS } from "../journal/kafka-settings.ts";
-import { MEMORY_BYTES } from "../load/memory.ts";
+import { heapGrowthPercent, MEMORY_BYTES } from "../load/memory.ts";
 import type { HubSettings, RunningHub } from "../server.ts";
 import { clusterOptions } from "./cluster-options.ts";
 import {
@@ -56,11 +56,6 @@ const choice = (flags: string, description: string, choices: readonly string[], 
   new Option(flags, description).choices(choices).default(fallback);
 
 const HEAP_CHECK_MS = 100;
-/**
- * The growth of the heap between full collections, in percent. Each one slows requests for a tenth of a second, and V8
- * would run one every few seconds, because the heap of a hub is hardly larger than its young generation.
- */
-const HEAP_GROWTH_PERCENT = 200;
 
 const BROKERS: Parser = {
   expected: "addresses such as kafka-1:9092,kafka-2:9092, without a scheme",
@@ -229,14 +224,14 @@ function startMessage(
 function tuneCollector(): Disposable {
   // V8 would allocate requests in the old generation once many have survived a collection, and they would die there.
   setFlagsFromString("--no-allocation-site-pretenuring");
-  let wasScarce: boolean | undefined;
+  let applied = "";
   return setInterval(() => {
     const isScarce = process.memoryUsage.rss() > MEMORY_BYTES / 2;
-    if (isScarce === wasScarce) return;
-    wasScarce = isScarce;
-    setFlagsFromString(isScarce ? "--optimize-for-size" : "--no-optimize-for-size");
-    // 0 lets V8 choose the growth, because a hub with little memory cannot afford the larger setting.
-    setFlagsFromString(`--heap-growing-percent=${isScarce || MEMORY_BYTES < 2 ** 30 ? 0 : HEAP_GROWTH_PERCENT}`);
+    const old = getHeapSpaceStatistics().find(({ space_name }) => space_name === "old_space");
+    // 0 lets V8 choose the growth, which is small while it optimizes for size.
+    const percent = isScarce || MEMORY_BYTES < 2 ** 30 ? 0 : heapGrowthPercent(old?.space_used_size ?? 0);
+    const flags = `--${isScarce ? "" : "no-"}optimize-for-size --heap-growing-percent=${percent}`;
+    if (flags !== applied) setFlagsFromString((applied = flags));
   }, HEAP_CHECK_MS).unref();
 }
 

@@ -37,5 +37,6 @@ test("work waits for a short iteration", async () => {
 
 test("a hub that is always busy still makes progress", async () => {
   const lane = new BulkLane(1);
-  expect(await startsIn([5, 5, 5, 25, 25, 50], { a: lane, b: lane, c: lane })).toEqual(["", "", "a", "", "b", "c"]);
+  const iterations = await startsIn([3, 3, 3, 3, 3, 3, 3, 3, 25, 25, 50], { a: lane, b: lane, c: lane });
+  expect(iterations.join()).toBe(",,,,,,,a,,b,c");
 });

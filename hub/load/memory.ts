@@ -16,3 +16,20 @@ export const fitted = (bytes: number): number => Math.ceil(bytes * Math.min(1, M
  */
 export const memoryForData = (usedBytes: number, { bytes, ownBytes } = LIMITS): number =>
   usedBytes < bytes / 4 ? bytes : ownBytes;
+
+/**
+ * The most growth of the heap between full collections, in percent. Each one slows requests for a tenth of a second,
+ * and V8 would run one every few seconds, because the heap of a hub is hardly larger than its young generation.
+ */
+const GROWTH_PERCENT_MAX = 200;
+const GROWTH_PERCENT_STEP = 25;
+const GARBAGE_BYTES = 256 * 1024 ** 2;
+
+/**
+ * Returns the percentage by which an old generation of this size may grow after a full collection. A large one grows
+ * by less, so that its garbage stays bounded.
+ */
+export function heapGrowthPercent(oldBytes: number, garbageBytes = fitted(GARBAGE_BYTES)): number {
+  const steps = Math.max(1, Math.floor((100 * garbageBytes) / oldBytes / GROWTH_PERCENT_STEP));
+  return Math.min(GROWTH_PERCENT_MAX, steps * GROWTH_PERCENT_STEP);
+}

@@ -3,10 +3,13 @@ import { firstIndex } from "../../history/internal.ts";
 import type { Task } from "./backlog.ts";
 import type { Rejection } from "./unknown-errors.ts";
 
+/** Empty lists are shared, because a campaign has a lane for each recipient. `Lane.add` replaces this one. */
+const NO_TASKS: Task[] = [];
+
 /** Tasks that run one at a time, in order. */
 export class Lane {
-  readonly normal: Task[] = [];
-  readonly bulk: Task[] = [];
+  normal = NO_TASKS;
+  bulk = NO_TASKS;
   running: Task | undefined;
   failures = 0;
   failingSinceMs = 0;
@@ -53,6 +56,16 @@ export class Lane {
   has(task: Task): boolean {
     const tasks = task.isBulk === true ? this.bulk : this.normal;
     return tasks[indexOf(tasks, task)] === task;
+  }
+
+  /** Returns the new length of the task's list, or 0 if that has a task of the same rank already. */
+  add(task: Task): number {
+    const kind = task.isBulk === true ? "bulk" : "normal";
+    if (taskOf(this[kind], task) !== undefined) return 0;
+    // An array that grows reserves space for 16 more items, which most lanes never need.
+    if (this[kind].length === 0) this[kind] = [task];
+    else this[kind].splice(indexOf(this[kind], task), 0, task);
+    return this[kind].length;
   }
 
   remove(task: Task): void {
@@ -128,7 +141,7 @@ type Rank = Pick<Task, "order" | "tie">;
 const compare = (a: Rank, b: Rank): number => a.order - b.order || (a.tie ?? 0) - (b.tie ?? 0);
 
 /** Returns the index at which a task of this rank is, or belongs. */
-export const indexOf = (tasks: readonly Task[], rank: Rank): number =>
+const indexOf = (tasks: readonly Task[], rank: Rank): number =>
   firstIndex(tasks.length, (at) => compare(tasks[at] ?? rank, rank) >= 0);
 
 export function taskOf(tasks: readonly Task[], rank: Rank): Task | undefined {

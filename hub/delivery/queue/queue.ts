@@ -3,7 +3,7 @@ import { backoffMs, TIMER_MS_MAX } from "../../../common/timing.ts";
 import type { Limits, Retry } from "../../connectors/connector.ts";
 import type { Failure } from "../../history/internal.ts";
 import type { Task } from "./backlog.ts";
-import { indexOf, Lane, Line, taskOf } from "./lane.ts";
+import { Lane, Line, taskOf } from "./lane.ts";
 import { PACE_SLACK_MS, type SharedPace } from "./pace.ts";
 import { UnknownErrors } from "./unknown-errors.ts";
 
@@ -163,9 +163,8 @@ export class Queue {
   /** Returns false if the queue has the task already. */
   add(task: Task): boolean {
     const lane = this.#lanes.get(task.lane) ?? new Lane(task.lane);
-    const tasks = task.isBulk === true ? lane.bulk : lane.normal;
-    if (taskOf(tasks, task) !== undefined) return false;
-    tasks.splice(indexOf(tasks, task), 0, task);
+    const length = lane.add(task);
+    if (length === 0) return false;
     this.#lanes.set(lane.name, lane);
     this.size += 1;
     this.bytes += task.bytes;
@@ -173,7 +172,7 @@ export class Queue {
     // A new task can test whether the pause is over, just as a new lane can.
     const isTest = this.#unknown.pausesQueue && lane.rejection !== undefined;
     if (isTest) lane.failures = lane.retryAtMs = 0;
-    if (tasks.length === 1 || isTest) this.#schedule(lane);
+    if (length === 1 || isTest) this.#schedule(lane);
     return true;
   }
 

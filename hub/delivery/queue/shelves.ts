@@ -24,7 +24,9 @@ type Place = Pick<Parked, "dueMs" | "personId" | "position">;
 /** This sorts after every name of a row. */
 const END = "~";
 
-const nameOf = ({ dueMs, personId, position }: Place): string => `${sortable(dueMs)}/${personId}/${sortable(position)}`;
+/** `join` gives a flat string, which takes less memory as a key than the result of a template. */
+const nameOf = ({ dueMs, personId, position }: Place): string =>
+  [sortable(dueMs), personId, sortable(position)].join("/");
 const boundOf = (untilMs: number): string => (untilMs === Infinity ? END : sortable(untilMs + 1));
 
 /** The parked messages of one account, partition and campaign (or no campaign), ordered by due time. */
@@ -33,6 +35,8 @@ export class Shelf {
   count = 0;
   isChanged = true;
   readonly account: string;
+  /** The `queue` of its tasks, which share this string. */
+  readonly queue: string;
   readonly campaign: string | undefined;
   readonly #store: KeyValueStore;
   readonly #writes: Writes;
@@ -45,6 +49,7 @@ export class Shelf {
   constructor(store: KeyValueStore, writes: Writes, prefix: string, path: string, from: string) {
     const [account = "", campaign] = path.split("/");
     this.account = account;
+    this.queue = `send/${account}`;
     this.campaign = campaign === "" ? undefined : campaign;
     this.#store = store;
     this.#writes = writes;

@@ -112,7 +112,7 @@ export class Scheduler {
 
   /** Takes the tasks that may no longer be sent out of the account's queue, so that they do not wait for its rate. */
   async #recall({ attempts }: Backlog, shelf: Shelf): Promise<void> {
-    const queue = this.#context.queues.get(`send/${shelf.account}`);
+    const queue = this.#context.queues.get(shelf.queue);
     let seen = 0;
     for (const task of shelf.released) {
       if (queue.has(task) && !attempts.isRunning(task) && !this.keeps(task)) queue.drop(task);
@@ -129,7 +129,7 @@ export class Scheduler {
     const queue = queues.get(`${fate === "send" ? "send" : "expire"}/${shelf.account}`);
     if (!capacity.hasRoom(queue, shelf, WAITING_MAX)) return undefined;
     const task = {
-      queue: `send/${shelf.account}`,
+      queue: shelf.queue,
       lane: personId,
       pseudonym,
       personId,

@@ -18,6 +18,7 @@ const BATCH = 500;
 const REPLY_INTERVAL_MS = 50;
 const SHORT_SHUTDOWN = "--closing-flush=500ms";
 const RATE = "messages/s, until the channel has all";
+const FULL_RATE = "messages/s, with all receipts and flushes";
 const FILES_WRITTEN = /^concord_hub_background_operations_total\{operation="(?:flush|merge)",code="OK"\} (\d+)/gm;
 
 /** Plays the application and the channel. It sends numbered messages through a hub, and records when each arrives. */
@@ -75,17 +76,18 @@ export class Sends implements Disposable {
   /** Measures `work`, with its receipts and the flushes that they cause. */
   async measure(work: () => Promise<Figures>, people: number): Promise<Figures> {
     const [first, cpuSeconds, files] = [this.#count, cpuSecondsOf(this.#hub.pid), await this.#filesWritten()];
-    const startMs = performance.now();
+    const [startMs, receipts] = [performance.now(), this.receipts.accepted];
     const figures = await work();
     const count = this.#count - first;
     const rate = (): number => (1000 * count) / (performance.now() - startMs);
     const cost = (): number => (1e6 * (cpuSecondsOf(this.#hub.pid) - cpuSeconds)) / count;
-    const [sendRate, sendCost] = [rate(), cost()];
+    const [sendRate, sendCost, sendReceipts] = [rate(), cost(), this.receipts.accepted - receipts];
     await this.receipts.finish();
     await this.#post("flush");
     return {
       [RATE]: sendRate,
-      "messages/s, with all receipts and flushes": rate(),
+      "receipts accepted by then, for each message": sendReceipts / count,
+      [FULL_RATE]: rate(),
       [PROCESSOR_TIME]: cost(),
       "the same, until the channel has all (µs)": sendCost,
       "files written for 100 people": (100 * ((await this.#filesWritten()) - files)) / people,
@@ -176,7 +178,8 @@ export async function campaigns(
   const active = await toActivePeople(seconds);
   const campaign = async (name: string): Promise<Figures> => {
     const figures = await sends.measure(() => sends.repliesDuring(sends.campaign(name, people)), people);
-    return { ...figures, "the rate until the channel has all ÷ active people's": figures[RATE]! / active[RATE]! };
+    for (const rate of [RATE, FULL_RATE]) figures[`${rate} ÷ active people`] = figures[rate]! / active[rate]!;
+    return figures;
   };
   const first = await campaign("spring");
   // The restart removes the recipients from memory.

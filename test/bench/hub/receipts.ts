@@ -12,6 +12,8 @@ export const lastStatusOf = (message: number): Status => (readingOf(message) ===
 
 /** Reports what happens to each message, as WhatsApp does: with one webhook for each status. */
 export class Receipts {
+  /** The number of webhooks that the hub has accepted. */
+  accepted = 0;
   readonly #post: (request: Post) => Promise<unknown>;
   #due: (() => Post)[] = [];
   #next = 0;
@@ -53,6 +55,7 @@ export class Receipts {
     while (this.#next < this.#due.length) {
       await this.#post(this.#due[this.#next++]!());
       this.#unconfirmed -= 1;
+      this.accepted += 1;
     }
     this.#running -= 1;
   }
