@@ -27,7 +27,9 @@ import { callTyping, lastReceived } from "./typing.ts";
 const BATCHES = "send batches";
 /** A batch is written for this many people at a time, so that their writes become durable together. */
 const PARALLEL_PEOPLE = 64;
-/** A batch of bulk messages passes these stages, of which the later ones cost more for each person. */
+/** A batch starts this many people at once. Each of the others waits in the lane of its stage. */
+const UNPACED_PEOPLE = 16;
+/** The later stages cost more for each person. */
 const BULK = { resolving: new BulkLane(128), checking: new BulkLane(48), writing: new BulkLane(16) };
 
 /** The requests of a batch that go to one person. */
@@ -129,13 +131,12 @@ export class Outbox {
 
   async #groupByPerson(requests: readonly Checked[], options: SendOptions): Promise<Group[]> {
     const counts = new Map<string, number>();
-    const lane = requests.every(isBulk) ? BULK.resolving : undefined;
     const resolved = await Promise.all(
       requests.map(async (request, at) => {
         const name = personAt(request.account, request.address);
         const index = counts.get(name) ?? 0;
         counts.set(name, index + 1);
-        if (at > 0) await (lane?.wait() ?? personSlice(BATCHES, "gathered"));
+        if (at >= UNPACED_PEOPLE) await BULK.resolving.wait();
         return { ...request, ...(await this.#destinationOf(request, index, options)) };
       }),
     );
@@ -167,11 +168,11 @@ export class Outbox {
 
   async #appendAll(groups: readonly Group[], options: SendOptions, isDryRun: boolean): Promise<Outcome[]> {
     const settled: Outcome[] = [];
-    const lane = groups.every(([, group]) => group.every(isBulk)) ? BULK[isDryRun ? "checking" : "writing"] : undefined;
+    const lane = isDryRun ? BULK.checking : BULK.writing;
     const remaining = groups.entries();
     const work = async (): Promise<void> => {
       for (const [at, group] of remaining) {
-        if (at > 0) await (lane?.wait() ?? personSlice(BATCHES, "gathered"));
+        if (at >= UNPACED_PEOPLE) await lane.wait();
         [settled[at]] = await Promise.allSettled([this.#appendFor(group, options, isDryRun)]);
       }
     };
@@ -188,8 +189,6 @@ export class Outbox {
     return appended;
   }
 }
-
-const isBulk = ({ input }: Checked): boolean => input.bulk === true;
 
 /** Puts the messages of all people back into the order of the batch, or throws if a person's write has failed. */
 function combined(groups: readonly Group[], outcomes: readonly Outcome[], count: number): Appended {

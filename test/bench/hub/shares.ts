@@ -17,6 +17,8 @@ import { BATCHES, CASES, Client, type Target, type TokenKind, TOKENS } from "./g
  * hub. The exit status is 1 if a figure misses its goal.
  */
 const WAIT_MS_MAX = 250;
+/** A request spans about eight iterations of the event loop, and can meet a long one in each. */
+const STEP_MS_MAX = 30;
 const MEMORY_BYTES = 512 * 2 ** 20;
 
 interface Hub extends Target, AsyncDisposable {
@@ -189,7 +191,7 @@ async function measure(
   // Closing the connections is part of the load.
   await visitUntil(performance.now() + 500);
   const stepMs = await longestStep();
-  const isMissed = waitMs > WAIT_MS_MAX || peak > MEMORY_BYTES || failure !== "";
+  const isMissed = waitMs > WAIT_MS_MAX || stepMs > STEP_MS_MAX || peak > MEMORY_BYTES || failure !== "";
   if (isMissed) process.exitCode = 1;
   const counts = outcomes.map(([outcome, count]) => `${count} × ${outcome}`).join(", ");
   const figure = (value: number): string => value.toFixed(0).padStart(5);
