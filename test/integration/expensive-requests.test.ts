@@ -1,11 +1,10 @@
 import { randomBytes } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { loadEtcdServices } from "../../node/api/etcd/definition.ts";
-import { countFields } from "../../node/api/etcd/wire.ts";
+import { countFields } from "../../node/api/etcd/protobuf.ts";
 import { frameInSteps } from "../../node/api/etcd/large-response.ts";
 import { txnResponse } from "../../node/api/etcd/responses.ts";
 import { encodeMessage, piecesOf } from "../../node/api/gateway/encode.ts";
-import { schemaOf } from "../../node/api/gateway/schema.ts";
 import type { OperationReply } from "../../node/contract/operations.ts";
 import { encodeServerMessages } from "../support/wire.ts";
 import { encodeResponseInSteps } from "../../node/contract/wire/large-responses.ts";
@@ -215,7 +214,7 @@ describe("a response that is encoded in steps equals one that is encoded at once
   });
 
   test("in JSON", () => {
-    const schema = schemaOf(TXN.responseType);
+    const schema = TXN.responseType;
     expect([...piecesOf(schema, response)].join("") === encodeMessage(schema, response).join("")).toBe(true);
   });
 

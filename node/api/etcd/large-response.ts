@@ -1,4 +1,4 @@
-import protobuf from "protobufjs/light.js";
+import protobuf from "protobufjs/minimal.js";
 import { PREFIX_BYTES, writePrefix } from "../grpc/framing.ts";
 import {
   embeddedLength,
@@ -9,19 +9,20 @@ import {
   writeKeyValueFields,
 } from "./message-writer.ts";
 import type { KeyValueMessage } from "./messages.ts";
+import { serialize, SIZED } from "./protobuf.ts";
+import type { MessageSchema } from "./schema.ts";
 
 /** A step ends after this many bytes or parts, whichever comes first. */
 const STEP_BYTES = 512 * 1024;
 const STEP_PARTS = 1000;
 /** Shorter pieces are joined, because each piece becomes at least one HTTP/2 frame. */
 const JOINED_BYTES_MAX = 16 * 1024;
-const SIZED = 2;
 const NO_VALUE = new Uint8Array(0);
 
 type Steps<T> = Generator<undefined, T, undefined>;
 
 /** Encodes a response with many rows in short steps, and returns it with its prefix as pieces that are never joined. */
-export function* frameInSteps(type: protobuf.Type, message: object): Steps<Buffer[]> {
+export function* frameInSteps(type: MessageSchema, message: object): Steps<Buffer[]> {
   const pieces = yield* encode(type, message, { parts: 0 });
   const prefix = Buffer.alloc(PREFIX_BYTES);
   writePrefix(prefix, lengthOf(pieces));
@@ -29,19 +30,19 @@ export function* frameInSteps(type: protobuf.Type, message: object): Steps<Buffe
 }
 
 /** Protobuf lets fields come in any order, so the small ones are written first, by the generic encoder. */
-function* encode(type: protobuf.Type, message: object, step: { parts: number }): Steps<Buffer[]> {
+function* encode(type: MessageSchema, message: object, step: { parts: number }): Steps<Buffer[]> {
   const small: Record<string, unknown> = {};
   const pieces: Buffer[] = [];
   for (const [name, value] of Object.entries(message) as [string, unknown][]) {
-    const field = type.fields[name]?.resolve();
-    const inner = field?.resolvedType;
-    if (field === undefined || !(inner instanceof protobuf.Type) || name === "header" || value === undefined) {
+    const field = type.byName.get(name);
+    if (field?.type.kind !== "message" || name === "header" || value === undefined) {
       small[name] = value;
       continue;
     }
+    const inner = field.type.schema();
     const tag = (field.id << 3) | SIZED;
     const items = (field.repeated ? value : [value]) as readonly object[];
-    if (inner.name === "KeyValue") {
+    if (inner.name === "etcdserverpb.KeyValue") {
       yield* encodeRows(tag, items as readonly KeyValueMessage[], pieces, step);
       continue;
     }
@@ -52,7 +53,7 @@ function* encode(type: protobuf.Type, message: object, step: { parts: number }):
     }
   }
   if (spend(step, 1)) yield;
-  pieces.unshift(type.encode(type.fromObject(small)).finish() as Buffer);
+  pieces.unshift(serialize(type, small));
   return lengthOf(pieces) <= JOINED_BYTES_MAX ? [Buffer.concat(pieces)] : pieces;
 }
 

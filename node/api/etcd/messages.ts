@@ -1,8 +1,8 @@
 import type { SharedItems } from "./shared-items.ts";
 
 /**
- * The messages of rpc.proto that Concord reads, as protobufjs decodes them: 64-bit numbers as decimal strings, enums by
- * name (an unknown number stays a number), absent messages as null, and the set field of a oneof by name.
+ * The messages of rpc.proto that Concord reads, as protobuf.ts decodes them: 64-bit numbers as decimal strings, enums
+ * by name (an unknown number stays a number), absent messages as null, and the set field of a oneof by name.
  */
 export interface RangeRequest {
   readonly key: Uint8Array;

@@ -4,14 +4,12 @@ import { decodeMessage } from "./decode.ts";
 import { encodeMessage } from "./encode.ts";
 import { allSteps, JSON_NESTING_MAX, parseJson, parseJsonInSteps, STEP_VALUES } from "./json.ts";
 import { GATEWAY_PATHS, gatewayRoute } from "./routes.ts";
-import { schemaOf } from "./schema.ts";
-import { types } from "../etcd/definition.ts";
+import { schemaOf } from "../etcd/schema.ts";
 
-const messageSchema = (name: string) => schemaOf(types().lookupType(name));
 const read = (message: string, json: string): unknown =>
-  allSteps(decodeMessage(messageSchema(`etcdserverpb.${message}`), parseJson(json)));
+  allSteps(decodeMessage(schemaOf(`etcdserverpb.${message}`), parseJson(json)));
 const write = (message: string, value: object): string =>
-  Buffer.concat(encodeMessage(messageSchema(`etcdserverpb.${message}`), value)).toString();
+  Buffer.concat(encodeMessage(schemaOf(`etcdserverpb.${message}`), value)).toString();
 
 function rejection(message: string, json: string): string {
   try {
@@ -249,5 +247,5 @@ test("decoded requests serialize to the gRPC bytes, for every method", () => {
 test("a large request is parsed and decoded in many steps", () => {
   const text = JSON.stringify({ success: Array<object>(5 * STEP_VALUES).fill({ request_put: {} }) });
   expect([...parseJsonInSteps(text)]).toHaveLength(10);
-  expect([...decodeMessage(messageSchema("etcdserverpb.TxnRequest"), parseJson(text))]).toHaveLength(10);
+  expect([...decodeMessage(schemaOf("etcdserverpb.TxnRequest"), parseJson(text))]).toHaveLength(10);
 });

@@ -1,9 +1,9 @@
 import { invalidArgument } from "../../../common/errors.ts";
 import { noWhereInEtcd } from "../http/query/where.ts";
 import { JsonNumber, JsonObject, format, STEP_VALUES, type JsonValue } from "./json.ts";
-import type { Field, FieldType, MessageSchema } from "./schema.ts";
+import type { Field, FieldType, MessageSchema } from "../etcd/schema.ts";
 
-/** A message as protobufjs serialises it: only the fields that were given. */
+/** A message as `serialize` takes it: only the fields that were given. */
 type Message = Record<string, unknown>;
 
 /**
@@ -49,7 +49,7 @@ function* readMembers(schema: MessageSchema, object: JsonObject, path: string, r
     if (given.includes(field)) throw invalidArgument(`${at} is specified more than once`);
     given.push(field);
     if (value === null) continue;
-    if (field.inOneof && given.length > 1) rejectSecond(schema, message, at);
+    if (field.oneof !== undefined && given.length > 1) rejectSecond(schema, message, at);
     const { type } = field;
     let read: unknown;
     if (field.repeated) read = yield* readItems(type, value, at, progress);
@@ -67,7 +67,7 @@ function endsStep(progress: Progress): boolean {
 
 /** Only one field of a oneof may be set. */
 function rejectSecond(schema: MessageSchema, message: Message, at: string): void {
-  const first = schema.fields.find(({ inOneof, name }) => inOneof && Object.hasOwn(message, name));
+  const first = schema.fields.find(({ oneof, name }) => oneof !== undefined && Object.hasOwn(message, name));
   if (first !== undefined) throw invalidArgument(`${at} and ${first.name} are mutually exclusive`);
 }
 

@@ -1,5 +1,5 @@
 import { SharedItems } from "../etcd/shared-items.ts";
-import type { Field, FieldType, MessageSchema } from "./schema.ts";
+import type { Field, FieldType, MessageSchema } from "../etcd/schema.ts";
 
 /** Text is flushed to a buffer at this length, because a response may exceed the maximum string length. */
 const TEXT_LENGTH = 64 * 1024;
@@ -140,10 +140,10 @@ function writeShared(output: TextSink, type: FieldType, { lists }: SharedItems<o
 }
 
 /** Returns whether the value is absent or zero, in any of its representations. */
-function isLeftOut({ type, repeated, inOneof }: Field, value: unknown): boolean {
+function isLeftOut({ type, repeated, oneof }: Field, value: unknown): boolean {
   if (value === undefined || value === null) return true;
   if (repeated) return (value as readonly unknown[]).length === 0;
-  if (inOneof || type.kind === "message") return false;
+  if (oneof !== undefined || type.kind === "message") return false;
   if (type.kind === "bytes") return (value as Uint8Array).length === 0;
   if (type.kind === "enum") return value === 0 || value === type.names.get(0);
   return value === 0 || value === "0" || value === "" || value === false;

@@ -1,6 +1,6 @@
 import { InvariantError } from "../../../common/assert.ts";
 import { type EtcdServices, loadEtcdServices } from "../etcd/definition.ts";
-import { schemaOf, type MessageSchema } from "./schema.ts";
+import type { MessageSchema } from "../etcd/schema.ts";
 
 /** Maps the paths of etcd 3.7 to gRPC methods. */
 const PATHS: Readonly<Record<string, readonly [service: keyof EtcdServices, method: string]>> = {
@@ -92,8 +92,8 @@ export function gatewayRoute(requested: string): GatewayRoute | undefined {
   if (definition === undefined) throw new InvariantError(`${path} does not map to a method`);
   const route = {
     method: definition.path,
-    request: schemaOf(definition.requestType),
-    response: schemaOf(definition.responseType),
+    request: definition.requestType,
+    response: definition.responseType,
     serialize: definition.requestSerialize,
     requestStream: definition.requestStream,
     outlivesBody: name === "Watch",
