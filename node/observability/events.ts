@@ -168,9 +168,10 @@ export interface SnapshotMoved extends NodeEvent {
   readonly index: number;
 }
 
-/** This member has started, written or failed to write a checkpoint. */
+/** This member has started, written, abandoned or failed to write a checkpoint. */
 export interface Checkpointed extends NodeEvent {
-  readonly step: "started" | "written" | "failed";
+  /** `abandoned` is no failure: a newer checkpoint starts instead. */
+  readonly step: "started" | "written" | "abandoned" | "failed";
   readonly index: number;
   /** Time since the start; 0 for `started`. */
   readonly durationMs: number;

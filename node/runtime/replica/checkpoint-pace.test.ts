@@ -14,7 +14,12 @@ function pausesOf(slices: number, isHeavy: boolean, isAhead: (doneBytes: number,
       return () => undefined;
     },
   };
-  const pace = paced(environment, { isHeavy, level: Number(isHeavy) }, (doneBytes) => isAhead(doneBytes, pauses));
+  const pace = paced(
+    environment,
+    { isBursting: isHeavy, level: Number(isHeavy) },
+    (doneBytes) => isAhead(doneBytes, pauses),
+    () => 0,
+  );
   const counts: number[] = [];
   for (let slice = 0; slice < slices; slice += 1) {
     const before = pauses;
@@ -36,11 +41,18 @@ test("a checkpoint that is behind its schedule never pauses", () => {
 });
 
 test.each([
-  [0, 10],
-  [0.05, 35],
-  [0.2, 60],
-])("at the load level %f, a pause takes %i ms", (level, pauseMs) => {
+  [0, 0, 10],
+  [0.05, 0, 35],
+  [0.2, 0, 60],
+  [0, 0.5, 35],
+  [0.2, 1, 60],
+])("at the level %f of writes and %f of reads, a pause takes %i ms", (level, readLevel, pauseMs) => {
   const timer = vi.fn(() => () => undefined);
-  paced({ defer: vi.fn(), timer }, { isHeavy: false, level }, () => true)(2 * MIB, vi.fn());
+  paced(
+    { defer: vi.fn(), timer },
+    { isBursting: false, level },
+    () => true,
+    () => readLevel,
+  )(2 * MIB, vi.fn());
   expect(timer).toHaveBeenCalledExactlyOnceWith(pauseMs, expect.any(Function));
 });

@@ -6,7 +6,7 @@ import type { WriteLoad } from "./write-load.ts";
 const STEP_BYTES = 256 << 10;
 /** This allows 25 MB a second while there are hardly any writes. */
 const PAUSE_MS = 10;
-/** The pause grows with the load, up to 1,000 entries a second, where it allows 4 MB a second. */
+/** The pause grows with the load, up to 1,000 entries or reads a second, where it allows 4 MB a second. */
 const BUSY = { level: 0.1, addedPauseMs: 50 } as const;
 /** A small checkpoint ends before the first pause. */
 const UNPACED_BYTES = 2 << 20;
@@ -15,11 +15,13 @@ const UNPACED_BYTES = 2 << 20;
  * Spreads the work of a checkpoint, because at full speed it keeps two threads busy and delays requests (adr/0043).
  *
  * @param isAhead - whether the checkpoint may pause after this many bytes of work
+ * @param readLevel - see `ReadLoad`
  */
 export function paced(
   environment: Pick<Environment, "defer" | "timer">,
-  load: Pick<WriteLoad, "isHeavy" | "level">,
+  load: Pick<WriteLoad, "isBursting" | "level">,
   isAhead: (doneBytes: number) => boolean,
+  readLevel: () => number,
 ): Pace {
   let doneBytes = 0;
   let pauseAt = UNPACED_BYTES;
@@ -31,11 +33,11 @@ export function paced(
     }
     pauseAt = doneBytes + STEP_BYTES;
     const resume = (): void => {
-      if (load.isHeavy && isAhead(doneBytes)) environment.timer(PAUSE_MS, resume);
+      if (load.isBursting && isAhead(doneBytes)) environment.timer(PAUSE_MS, resume);
       else next();
     };
     // Under heavy load the log sets the pace, which needs frequent checks.
-    const busyShare = load.isHeavy ? 0 : Math.min(1, load.level / BUSY.level);
+    const busyShare = load.isBursting ? 0 : Math.min(1, load.level / BUSY.level + readLevel());
     environment.timer(PAUSE_MS + Math.round(busyShare * BUSY.addedPauseMs), resume);
   };
 }

@@ -3,28 +3,42 @@ import { put } from "../../../test/model/machine-fixture.ts";
 import { CHANNELS } from "../../observability/channels.ts";
 import type { Checkpointed } from "../../observability/events.ts";
 import { Simulated } from "../../../test/integration/simulated.ts";
+import type { SimMember } from "../../../test/support/simulated/member.ts";
+
+const MIB = 1 << 20;
+
+/** Collects the checkpoint events of this test. */
+function recorded(): Checkpointed[] {
+  const events: Checkpointed[] = [];
+  const listen = (event: unknown): void => void events.push(event as Checkpointed);
+  CHANNELS.checkpoint.subscribe(listen);
+  onTestFinished(() => CHANNELS.checkpoint.unsubscribe(listen));
+  return events;
+}
+
+const stepsOf = (events: readonly Checkpointed[]): string[] => events.map(({ step }) => step);
+
+/** Writes this many MiB to new keys, as fast as the member accepts them. */
+function burst(simulated: Simulated, member: SimMember, mebibytes: number): void {
+  for (let count = 0; count < mebibytes; count += 1) {
+    let isDone = false;
+    const key = `key-${member.replica.machine.revision}`;
+    member.replica.propose(put(key, new Uint8Array(MIB)), 5_000, () => (isDone = true));
+    simulated.until(() => isDone);
+  }
+}
 
 test("a member that restarts with a long log writes one checkpoint, after it has applied that log", () => {
   const simulated = new Simulated();
-  const written: number[] = [];
-  const listen = (event: unknown): void => {
-    const { step, index } = event as Checkpointed;
-    if (step === "written") written.push(index);
-  };
-  CHANNELS.checkpoint.subscribe(listen);
-  onTestFinished(() => CHANNELS.checkpoint.unsubscribe(listen));
+  const events = recorded();
   const member = simulated.alone();
-  for (let count = 0; count < 33; count += 1) {
-    let isDone = false;
-    member.replica.propose(put(`key-${count}`, new Uint8Array(1 << 20)), 5_000, () => (isDone = true));
-    simulated.until(() => isDone);
-  }
+  burst(simulated, member, 33);
   const { appliedIndex } = member.replica.machine;
-  expect(written).toEqual([]);
+  expect(stepsOf(events)).not.toContain("written");
 
   member.restart();
-  simulated.until(() => written.length > 0);
-  expect(written[0]).toBeGreaterThanOrEqual(appliedIndex);
+  simulated.until(() => stepsOf(events).includes("written"));
+  expect(events.at(-1)?.index).toBeGreaterThanOrEqual(appliedIndex);
 });
 
 test("a checkpoint is written anew once replaced pages take most of its space", () => {
@@ -40,4 +54,43 @@ test("a checkpoint is written anew once replaced pages take most of its space", 
   expect(checkpointAfter("b")).toEqual(names);
   member.replacedBytes = 40 << 20;
   expect(checkpointAfter("c")).toEqual([expect.not.stringMatching(names.join())]);
+});
+
+test("when a burst ends, one checkpoint of all its writes replaces the one that has barely begun", () => {
+  const simulated = new Simulated();
+  const member = simulated.alone();
+  member.quotaBytes = 1024 * MIB;
+  const events = recorded();
+  burst(simulated, member, 36);
+  simulated.runFor(10_000);
+  expect(stepsOf(events)).toEqual(["started", "abandoned", "started", "written"]);
+  expect(events.at(-1)?.index).toBe(member.replica.machine.appliedIndex);
+  expect(member.warnings).toEqual([]);
+  expect(member.checkpointNames).toHaveLength(1);
+
+  // A store of this size is not read back for one more MiB.
+  burst(simulated, member, 1);
+  simulated.runFor(10_000);
+  expect(events).toHaveLength(4);
+  burst(simulated, member, 2);
+  simulated.runFor(10_000);
+  expect(stepsOf(events).slice(4)).toEqual(["started", "written"]);
+});
+
+test("reads on the leader slow down the checkpoints of its followers, but not a purge", () => {
+  const simulated = new Simulated();
+  const [leader, follower] = simulated.three(1);
+  const events = recorded();
+  const writtenMs = (): number | undefined =>
+    events.find(({ node, step }) => node === follower.member.handle && step === "written")?.durationMs;
+  const read = (): void => leader.replica.barrier(5_000, () => simulated.clock.schedule(1, read));
+  burst(simulated, leader, 8);
+  read();
+  simulated.until(() => writtenMs() !== undefined);
+  expect(writtenMs()).toBeGreaterThan(300);
+
+  events.length = 0;
+  follower.replica.checkpointer.purger.purge(() => undefined);
+  simulated.until(() => writtenMs() !== undefined);
+  expect(writtenMs()).toBeLessThan(50);
 });

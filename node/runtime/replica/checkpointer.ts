@@ -9,6 +9,7 @@ import type { CheckpointSlot, CheckpointSlots } from "./checkpoint-slots.ts";
 import { writeFrozen, writeFullCheckpoint } from "./checkpoint-writing.ts";
 import { membersConfiguration } from "./members-configuration.ts";
 import { Purger, type PurgerHost } from "./purger.ts";
+import { ReadLoad } from "./read-load.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import { WriteLoad } from "./write-load.ts";
 
@@ -27,7 +28,10 @@ const TRIM_SHARE = 1 / 16;
 const GROUP_ENTRIES_MAX = 4096;
 /** A shorter log is also checkpointed once writes pause, which leaves little to replay and frees memory. */
 const QUIET_LOG_BYTES = 1 << 20;
-const QUIET_MS = 2_000;
+/** A large store waits for this share of its size, because every checkpoint reads all of its pages back. */
+const QUIET_LOG_SHARE = 1 / 16;
+/** With fewer reads than 100 a second, a checkpoint that follows the last write runs at full speed. */
+const READ_LEVEL_MIN = 0.1;
 /**
  * Byte limit on the log retained before a checkpoint for lagging followers, since it is held in memory as well as on
  * disk. Expressed as a share of an interval: 16 MiB.
@@ -66,6 +70,7 @@ type CheckpointerHost = PurgerHost &
 /** Writes the machine's changed pages to the checkpoint store as the log grows, and releases the log before it. */
 export class Checkpointer {
   readonly load: WriteLoad;
+  readonly reads = new ReadLoad();
   readonly purger: Purger;
   readonly #replica: CheckpointerHost;
   readonly #slots: CheckpointSlots;
@@ -84,6 +89,8 @@ export class Checkpointer {
   #index = 0;
   #failing = false;
   #running = false;
+  /** The last checkpoint was abandoned for a newer one, so the next must finish. */
+  #wasAbandoned = false;
   #onSettled = (): void => undefined;
   /** The member is about to stop, and waits for the checkpoint. */
   #isAwaited = false;
@@ -128,9 +135,7 @@ export class Checkpointer {
     if (this.#running || this.#stopped || !this.#replica.betweenEntries) return;
     this.#avoidDeadlock();
     const { core, environment, machine } = this.#replica;
-    const isLong =
-      this.#intervalsOf(this.#entries, this.#bytes) >= 1 ||
-      (this.#bytes >= QUIET_LOG_BYTES && this.load.idleMs >= QUIET_MS);
+    const isLong = this.#isLong(this.#entries, this.#bytes);
     // A checkpoint would delay the end of a restart, and would not cover the rest of the log.
     const isReplaying = machine.appliedIndex < Math.min(this.#recoveredIndex, core.commit);
     const isRequested = this.#damaged || this.#rewritten !== undefined;
@@ -186,6 +191,14 @@ export class Checkpointer {
     if (environment.now() - this.#exhaustedAt >= EXHAUSTED_MS) this.#log.exceedLimit();
   }
 
+  /** Whether this much log makes a checkpoint due. */
+  #isLong(entries: number, bytes: number): boolean {
+    if (this.#intervalsOf(entries, bytes) >= 1) return true;
+    return (
+      bytes >= QUIET_LOG_BYTES && this.load.isQuiet && bytes >= QUIET_LOG_SHARE * this.#replica.machine.stats().bytes
+    );
+  }
+
   #countApplied(): void {
     const { appliedIndex } = this.#replica.machine;
     for (; this.#unapplied < this.#groups.length; this.#unapplied += 1) {
@@ -209,13 +222,20 @@ export class Checkpointer {
     const { frozen, isFull, costBytes } = this.#freeze(current);
     const rewritten = this.#rewritten;
     this.#rewritten = undefined;
+    const isRequested = this.#damaged || rewritten !== undefined;
+    const mayAbandon = isFull && !isRequested && !this.#wasAbandoned;
+    this.#wasAbandoned = false;
     const over = this.#replica.events.checkpoint(meta.index);
     const finish = (error: Error | undefined, commitMs?: number): void => {
       frozen.close();
       this.#running = false;
       this.#onSettled();
       if (this.#stopped) return;
-      over(error === undefined ? commitMs : undefined);
+      if (this.#wasAbandoned) {
+        over("abandoned");
+        return;
+      }
+      over(error === undefined && commitMs !== undefined ? "written" : "failed", commitMs);
       this.#failing = error !== undefined;
       if (error === undefined) {
         this.#bytes -= bytes;
@@ -224,9 +244,20 @@ export class Checkpointer {
       } else this.#failed(error);
       rewritten?.(error === undefined && this.#slots.current !== current ? meta.index : undefined);
     };
-    const pace = this.#pace(costBytes);
+    const paceOfLoad = this.#pace(costBytes, isRequested);
+    let doneBytes = 0;
+    const pace: Pace = (more, next) => {
+      doneBytes += more;
+      paceOfLoad(more, next);
+    };
     const environment = { now: () => this.#replica.environment.now(), pace };
-    const cancelled = (): boolean => this.#stopped;
+    // When a burst of writes ends, the next checkpoint is due at once, and makes the rest of this one useless.
+    const isSuperseded = (): boolean =>
+      doneBytes < costBytes / 2 &&
+      this.load.isQuiet &&
+      !this.#isUrgent(machine) &&
+      this.#isLong(this.#entries - entries, this.#bytes - bytes);
+    const cancelled = (): boolean => this.#stopped || (this.#wasAbandoned ||= mayAbandon && isSuperseded());
     const state = { machine, frozen, meta, pace };
     if (isFull) {
       writeFullCheckpoint({ slots: this.#slots, environment }, frozen, meta, cancelled, (error, slot, commitMs) => {
@@ -263,7 +294,7 @@ export class Checkpointer {
   }
 
   /** Spreads a checkpoint over a span of log that grows with its cost, so that each write pays about the same. */
-  #pace(costBytes: number): Pace {
+  #pace(costBytes: number, isRequested: boolean): Pace {
     const { environment, options, machine } = this.#replica;
     const { totalBytes } = options.capacity?.() ?? { totalBytes: Infinity };
     const freeQuotaBytes = options.machineOptions.quotaBytes - machine.stats().bytes;
@@ -273,12 +304,19 @@ export class Checkpointer {
     const spanLimit = Math.max(span, Math.min(2 * span, spanMax));
     const bytes = this.#bytes;
     const entries = this.#entries;
-    // A checkpoint keeps compacted versions in memory, and they count towards the quota.
-    const isUrgent = (): boolean => this.#isAwaited || this.#log.full || !machine.hasSpace || this.#isOutdated(machine);
     const isAhead = (doneBytes: number): boolean =>
       this.#logBytes * this.#intervalsOf(this.#entries - entries, this.#bytes - bytes) <
       Math.min(spanLimit, (span * doneBytes) / costBytes);
-    return paced(environment, this.load, (done) => !isUrgent() && this.load.idleMs < QUIET_MS && isAhead(done));
+    // A requested checkpoint removes erased data or repairs damage, so reads delay neither it nor the one before it.
+    const readLevel = (): number => (isRequested || this.#rewritten !== undefined ? 0 : this.reads.level);
+    const mayPause = (doneBytes: number): boolean =>
+      !this.#isUrgent(machine) && (this.load.isQuiet ? readLevel() >= READ_LEVEL_MIN : isAhead(doneBytes));
+    return paced(environment, this.load, mayPause, readLevel);
+  }
+
+  /** A checkpoint keeps compacted versions in memory, and they count towards the quota. */
+  #isUrgent(machine: Machine): boolean {
+    return this.#isAwaited || this.#log.full || !machine.hasSpace || this.#isOutdated(machine);
   }
 
   /** Measures a piece of log in multiples of the amount that makes a checkpoint due. */

@@ -6,10 +6,12 @@ import type { CatchUp } from "./catch-up.ts";
 import type { DataComparison } from "./data-comparison.ts";
 import type { Forwarding } from "./forwarding.ts";
 import type { Outbox } from "./outbox.ts";
+import type { ReadLoad } from "./read-load.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
 interface InboxHost extends Pick<ReplicaHost, "logger" | "core" | "step"> {
   readonly catchUp: Pick<CatchUp, "received">;
+  readonly checkpointer: { readonly reads: Pick<ReadLoad, "confirmedRound"> };
   readonly comparison: Pick<DataComparison, "handle">;
 }
 
@@ -33,6 +35,7 @@ export class Inbox {
       this.#outbox.received(from, message);
       if (isRaftMessage(message)) replica.step({ type: "message", from, message });
       else if (!this.#forwarding.handle(from, message)) replica.comparison.handle(from, message);
+      if (message.type === "heartbeat" && message.round !== 0) replica.checkpointer.reads.confirmedRound();
       if (message.type === "appendRequest" && from === replica.core.leader)
         replica.catchUp.received(message, payload.length);
     } catch (error) {

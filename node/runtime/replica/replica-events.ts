@@ -3,7 +3,7 @@ import type { Command, Outcome } from "../../machine/commands.ts";
 import type { Machine } from "../../machine/machine.ts";
 import type { Alarm } from "../../machine/tables/members.ts";
 import { CHANNELS } from "../../observability/channels.ts";
-import type { Election, NodeHandle, SnapshotMoved } from "../../observability/events.ts";
+import type { Checkpointed, Election, NodeHandle, SnapshotMoved } from "../../observability/events.ts";
 import type { RaftCore } from "../../raft/core.ts";
 import type { Entry, Index, MemberId, Role, Term } from "../../raft/types.ts";
 import { Activity } from "./activity.ts";
@@ -143,19 +143,19 @@ export class ReplicaEvents {
     if (CHANNELS.snapshot.hasSubscribers) CHANNELS.snapshot.publish({ node: this.#node, step, memberId, index });
   }
 
-  /** @returns a function to call at the end, with the duration of the final write, or without it on failure */
-  checkpoint(index: Index): (commitMs?: number) => void {
+  /** @returns a function to call at the end, with the duration of the final write if there was one */
+  checkpoint(index: Index): (step: Exclude<Checkpointed["step"], "started">, commitMs?: number) => void {
     if (!CHANNELS.checkpoint.hasSubscribers) return NOTHING;
     const node = this.#node;
     const began = this.#environment.now();
     CHANNELS.checkpoint.publish({ node, step: "started", index, durationMs: 0, commitMs: 0 });
-    return (commitMs) =>
+    return (step, commitMs) =>
       CHANNELS.checkpoint.publish({
         node,
-        step: commitMs === undefined ? "failed" : "written",
+        step,
         index,
         durationMs: this.#environment.now() - began,
-        commitMs: commitMs ?? 0,
+        commitMs: step === "written" ? (commitMs ?? 0) : 0,
       });
   }
 

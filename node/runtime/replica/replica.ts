@@ -423,7 +423,8 @@ export class Replica implements ReplicaHost {
       this.catchUp.tick(now);
       const isPatient = this.#gracePeriod.lasts(now, dueAt);
       this.watches.tick({ isPatient });
-      this.#sweeper.tick(this.#machine, this.checkpointer.load);
+      this.checkpointer.reads.tick(this.events.activity.ranges);
+      this.#sweeper.tick(this.#machine, this.checkpointer.load, this.checkpointer.reads.level);
       if (!isPatient) this.#expireRequests(now);
       this.#expiry.tick();
       this.comparison.tick(now);

@@ -3,7 +3,7 @@ import { Fixture, OPTIONS, put } from "../../../test/model/machine-fixture.ts";
 import { Sweeper } from "./sweeper.ts";
 
 /** Returns the number of versions that one tick removes after 100 puts. */
-function removedAt(isHeavy: boolean, quotaBytes = OPTIONS.quotaBytes): number {
+function removedAt(isHeavy: boolean, quotaBytes = OPTIONS.quotaBytes, readLevel = 0): number {
   const at = new Fixture({ ...OPTIONS, quotaBytes });
   const write = (count: number): void => {
     for (let done = 0; done < count; done += 1) at.apply(put(`key-${done % 10}`, "value"));
@@ -14,7 +14,7 @@ function removedAt(isHeavy: boolean, quotaBytes = OPTIONS.quotaBytes): number {
   at.apply({ type: "compact", revision: at.machine.revision });
   write(100);
   const before = at.machine.stats().versions;
-  sweeper.tick(at.machine, { isHeavy });
+  sweeper.tick(at.machine, { isHeavy }, readLevel);
   return before - at.machine.stats().versions;
 }
 
@@ -26,6 +26,11 @@ test("under a heavy load, the sweep is just faster than the writes", () => {
 test("the sweep runs at full speed without load, and near the quota", () => {
   expect(removedAt(false)).toBeGreaterThan(1_900);
   expect(removedAt(true, 220_000)).toBeGreaterThan(1_900);
+});
+
+test("the sweep gives way to many reads, except near the quota", () => {
+  expect(removedAt(false, OPTIONS.quotaBytes, 1)).toBeLessThanOrEqual(200);
+  expect(removedAt(false, 220_000, 1)).toBeGreaterThan(1_900);
 });
 
 test("under a heavy load, the sweep passes quickly over changes that created keys", () => {

@@ -6,12 +6,15 @@ const HEAVY_LEVEL = 0.25;
 /** A long entry counts as one entry per this many bytes. */
 const ENTRY_BYTES = 512;
 const DECAY_MS = 250;
+/** After this long without an entry, writes have paused. */
+const QUIET_MS = 2_000;
 
 /** Measures how fast the log has been growing, so that checkpoints, the sweep and backups can give way to writes. */
 export class WriteLoad {
   readonly #environment: Pick<Environment, "now">;
   #entries = 0;
   #addedAt = -Infinity;
+  #heavyAt = -Infinity;
 
   constructor(environment: Pick<Environment, "now">) {
     this.#environment = environment;
@@ -27,6 +30,15 @@ export class WriteLoad {
     return this.level >= HEAVY_LEVEL;
   }
 
+  /** Whether the load is heavy, or was so recently that the burst may not be over. */
+  get isBursting(): boolean {
+    return this.#environment.now() - this.#heavyAt < QUIET_MS;
+  }
+
+  get isQuiet(): boolean {
+    return this.idleMs >= QUIET_MS;
+  }
+
   /** The time since the last entry. */
   get idleMs(): number {
     return this.#environment.now() - this.#addedAt;
@@ -35,6 +47,7 @@ export class WriteLoad {
   add(entries: number, bytes: number): void {
     this.#entries = this.#recentEntries() + Math.max(entries, bytes / ENTRY_BYTES);
     this.#addedAt = this.#environment.now();
+    if (this.isHeavy) this.#heavyAt = this.#addedAt;
   }
 
   #recentEntries(): number {
