@@ -8,13 +8,17 @@ const ENTRY_BYTES = 512;
 const DECAY_MS = 250;
 /** After this long without an entry, writes have paused. */
 const QUIET_MS = 2_000;
+/** A burst has this many entries under heavy load, so that occasional large values are none. */
+const BURST_ENTRIES = 20_000;
 
 /** Measures how fast the log has been growing, so that checkpoints, the sweep and backups can give way to writes. */
 export class WriteLoad {
   readonly #environment: Pick<Environment, "now">;
   #entries = 0;
   #addedAt = -Infinity;
-  #heavyAt = -Infinity;
+  /** The entries since the load was last light. */
+  #heavyEntries = 0;
+  #burstAt = -Infinity;
 
   constructor(environment: Pick<Environment, "now">) {
     this.#environment = environment;
@@ -30,9 +34,9 @@ export class WriteLoad {
     return this.level >= HEAVY_LEVEL;
   }
 
-  /** Whether the load is heavy, or was so recently that the burst may not be over. */
+  /** Whether the load is heavy, or a burst was so recent that it may not be over. */
   get isBursting(): boolean {
-    return this.#environment.now() - this.#heavyAt < QUIET_MS;
+    return this.isHeavy || this.#environment.now() - this.#burstAt < QUIET_MS;
   }
 
   get isQuiet(): boolean {
@@ -45,9 +49,11 @@ export class WriteLoad {
   }
 
   add(entries: number, bytes: number): void {
-    this.#entries = this.#recentEntries() + Math.max(entries, bytes / ENTRY_BYTES);
+    const added = Math.max(entries, bytes / ENTRY_BYTES);
+    this.#heavyEntries = added + (this.isHeavy ? this.#heavyEntries : 0);
+    this.#entries = this.#recentEntries() + added;
     this.#addedAt = this.#environment.now();
-    if (this.isHeavy) this.#heavyAt = this.#addedAt;
+    if (this.#heavyEntries >= BURST_ENTRIES) this.#burstAt = this.#addedAt;
   }
 
   #recentEntries(): number {
