@@ -3,7 +3,9 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { compareAfterBurst } from "./burst.ts";
 import type { Api, Operation } from "./callers.ts";
+import { checkOut } from "./checkout.ts";
 import { compare, DATA, type Row, SECONDS, type Starts, type Timing } from "./comparison.ts";
 import { CURVES } from "./curves.ts";
 import { compareEmbedded } from "./embedded-comparison.ts";
@@ -11,7 +13,7 @@ import { etcdBinary, optionalPositive, positiveInteger } from "./command-line.ts
 import { MEMBERS } from "./measurement.ts";
 import { plot } from "./plot.ts";
 import { PROTECTIONS, startEtcdWithTls, startSecured } from "./secured.ts";
-import { startConcord, startEtcd, type Subject } from "./subjects.ts";
+import { startCheckout, startConcord, startEtcd, type Subject } from "./subjects.ts";
 import { fdatasyncMs } from "./system.ts";
 
 // `npm run bench`: compares three Concord members with three etcd members on the same machine and disk, with fsync.
@@ -20,6 +22,8 @@ const { values } = parseArgs({
   options: {
     /** The path of etcd. The default is the one on the PATH, and "none" measures only Concord. */
     etcd: { type: "string" },
+    /** Also measures the Concord of this commit, such as a release, except with TLS. */
+    baseline: { type: "string" },
     /** Compares clusters with auth, TLS, audit and all three to a plain one, instead of to etcd. */
     security: { type: "boolean", default: false },
     /** Runs only the systems whose name matches this regular expression, such as etcd. */
@@ -65,11 +69,13 @@ const USUAL_GROUPS = Object.keys(GROUPS).filter((name) => name !== "crowd");
 process.env["CONCORD_MAX_CONNECTIONS"] = "11000";
 
 const timing: Timing = { rounds: positiveInteger(values, "rounds"), seconds: optionalPositive(values, "seconds") };
-const known = ["embedded", ...Object.keys(GROUPS), ...Object.keys(CURVES)];
+const known = ["embedded", "burst", ...Object.keys(GROUPS), ...Object.keys(CURVES)];
 const usual = values.security ? ["put", "get"] : ["embedded", ...USUAL_GROUPS, "latency"];
 const kinds = values.kinds?.split(",") ?? usual;
 for (const kind of kinds) assert(known.includes(kind), `--kinds has "${kind}", expected some of ${known.join(",")}`);
 const etcd = etcdBinary(values.security ? "none" : values.etcd);
+const baseline =
+  values.baseline === undefined ? undefined : { name: values.baseline, folder: checkOut(values.baseline) };
 const only = new RegExp(values.only);
 const systems = new RegExp(values.systems);
 
@@ -77,6 +83,7 @@ for (const kind of kinds) {
   const curve = CURVES[kind];
   const selected = GROUPS[kind]?.filter(({ label }) => only.test(label)) ?? [];
   if (kind === "embedded") await compareEmbedded({ keys: 1e6, ...timing, only, stores: systems });
+  else if (kind === "burst") await compareAfterBurst(clustersFor(kind), timing);
   else if (curve !== undefined) {
     const path = join(values.plots, `${kind}.svg`);
     mkdirSync(values.plots, { recursive: true });
@@ -100,6 +107,7 @@ function clustersFor(kind: string): Starts {
   };
   const starts = new Map([["concord", concord]]);
   if (values.security) for (const name of PROTECTIONS) starts.set(name, () => startSecured(MEMBERS, name));
+  if (baseline !== undefined && !tls) starts.set(baseline.name, () => startCheckout(baseline.folder, MEMBERS));
   if (etcd !== undefined) starts.set("etcd", () => (tls ? startEtcdWithTls : startEtcd)(etcd, MEMBERS));
   const selected = [...starts].filter(([name]) => systems.test(name));
   assert(selected.length > 0, `--systems is "${values.systems}", expected some of ${[...starts.keys()].join("|")}`);

@@ -30,9 +30,9 @@ export type Starts = ReadonlyMap<string, () => Promise<Subject>>;
 /** Puts run for about as long as Concord takes at full load to fill the log of one checkpoint. */
 export const SECONDS = { put: 10, read: 4 };
 /** V8 compiles the code of an API during the first 30,000 or so requests. */
-const WARM_UP_SECONDS = 3;
+export const WARM_UP_SECONDS = 3;
 /** Each load has a new generator, which has to warm up too. */
-const GENERATOR_WARM_UP_MS = 500;
+export const GENERATOR_WARM_UP_MS = 500;
 export const DATA = { keys: 20_000, valueBytes: VALUE_BYTES };
 /** etcd has neither Concord's REST API nor its client, so it is measured through its closest equivalents. */
 const ETCD_API = { grpc: "grpc", gateway: "gateway", rest: "gateway", client: "etcd3", etcd3: "etcd3" } as const;
@@ -85,8 +85,10 @@ function print(label: string, medians: ReadonlyMap<string, Median>): void {
   }
   const [first, ...others] = medians;
   if (first === undefined) return;
-  for (const other of others) {
-    const [[name, one], [baseName, base]] = other[0] === "etcd" ? [first, other] : [other, first];
+  const etcd = others.find(([name]) => name === "etcd");
+  const pairs = others.filter((other) => other !== etcd).map((other) => [other, first] as const);
+  if (etcd !== undefined) for (const other of medians) if (other[0] !== "etcd") pairs.push([other, etcd]);
+  for (const [[name, one], [baseName, base]] of pairs) {
     const ratios = [
       ["throughput", one.perSecond / base.perSecond],
       ["p50", base.p50Ms / one.p50Ms],
@@ -98,6 +100,6 @@ function print(label: string, medians: ReadonlyMap<string, Median>): void {
   }
 }
 
-function printLine(label: string, name: string, cells: readonly string[]): void {
-  console.log(label.padEnd(LABEL_WIDTH) + name.padEnd(8) + cells.map((cell) => cell.padStart(11)).join(""));
+export function printLine(label: string, name: string, cells: readonly string[]): void {
+  console.log(label.padEnd(LABEL_WIDTH) + name.padEnd(10) + cells.map((cell) => cell.padStart(11)).join(""));
 }

@@ -1,12 +1,9 @@
-import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, renameSync, rmSync, symlinkSync } from "node:fs";
-import { homedir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import type { Child } from "../support/child.ts";
 import { temporaryFolder } from "../support/folder.ts";
 import { quantile } from "../support/quantile.ts";
+import { checkOut, ROOT } from "./checkout.ts";
 import { ask, startScript } from "./child.ts";
 import type { CostRequest } from "./cost-subject.ts";
 
@@ -22,8 +19,6 @@ const ATTEMPTS = 4;
 const SLICE_US = 10_000;
 const WARM_UP_SLICES = 40;
 const SLICES = 40;
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const CACHE = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "concord/cost-baseline");
 
 const { values } = parseArgs({ options: { baseline: { type: "string", default: BASELINE } } });
 const baseline = checkOut(values.baseline);
@@ -32,26 +27,6 @@ for (let attempt = 1; attempt < ATTEMPTS && slower.length > 0; attempt += 1) slo
 for (const name of slower) {
   console.error(`"${name}" costs more than in ${values.baseline}. Profile it, or move BASELINE in test/bench/cost.ts`);
   process.exitCode = 1;
-}
-
-/** Returns a folder with a commit that is built with the current dependencies. The build is cached for both. */
-function checkOut(revision: string): string {
-  const git = (...args: string[]): Buffer => execFileSync("git", args, { cwd: ROOT, maxBuffer: 1 << 28 });
-  const commit = git("rev-parse", `${revision}^{commit}`).toString().trim();
-  const checkout = temporaryFolder();
-  execFileSync("tar", ["-x"], { cwd: checkout, input: git("archive", commit) });
-  symlinkSync(join(ROOT, "node_modules"), join(checkout, "node_modules"));
-  const dependencies = git("hash-object", "package-lock.json").toString().slice(0, 12);
-  const [dist, cached] = [join(checkout, "dist"), join(CACHE, `${commit}-${dependencies}`)];
-  if (existsSync(cached)) cpSync(cached, dist, { recursive: true });
-  else {
-    execFileSync("npm", ["run", "--silent", "build:program"], { cwd: checkout });
-    // Other builds are of no more use, and the rename keeps an interrupted copy from being taken for a build.
-    rmSync(CACHE, { recursive: true, force: true });
-    cpSync(dist, `${cached}.partial`, { recursive: true });
-    renameSync(`${cached}.partial`, cached);
-  }
-  return checkout;
 }
 
 async function slowerOperations(only?: readonly string[]): Promise<string[]> {

@@ -14,6 +14,7 @@ const INTERVAL_MS = 300;
 /** There are enough intervals that a checkpoint, which takes about one, does not decide the result. */
 const INTERVALS = 12;
 const LOOKUPS = 20_000;
+const INDEX = "by-id";
 
 /** Ids have 20 bytes, and sort differently from the keys. */
 const idOf = (n: number): string => (Math.imul(n, 0x9e3779b1) >>> 0).toString(16).padStart(20, "0");
@@ -109,19 +110,25 @@ export class DataLoads {
     return percentOf(this.#plainPuts, () => rate(delay(INTERVAL_MS), () => this.#store.add("counter", 1, LONG)));
   }
 
-  async build(): Promise<{ build: number; putsDuringBuild: number; entry: number }> {
+  /** Load stretches a build by design, because it gets a fixed share of each iteration of the event loop. */
+  async build(): Promise<Record<"idleBuild" | "build" | "buildRatio" | "putsDuringBuild" | "entry", number>> {
+    const idleBuild = await this.#buildIndex();
+    await this.#store.deleteIndex(INDEX);
     const before = await rate(delay(1000), this.#putOutside);
-    const began = performance.now();
-    await this.#store.createIndex("by-id", { ...ROWS, path: "/id" });
-    const built = async (): Promise<void> => {
-      while ((await this.#store.indexes())[0]?.state === "building") await delay(50);
-    };
-    const during = await rate(built(), this.#putOutside);
-    const build = (performance.now() - began) / 1000;
+    const building = this.#buildIndex();
+    const during = await rate(building, this.#putOutside);
+    const build = await building;
     const after = await rate(delay(1000), this.#putOutside);
     const [index] = await this.#store.indexes();
     assert.deepEqual([index?.state, index?.entries], ["ready", this.#rows]);
-    return { build, putsDuringBuild: (200 * during) / (before + after), entry: (index?.bytes ?? NaN) / this.#rows };
+    const putsDuringBuild = (200 * during) / (before + after);
+    return {
+      idleBuild,
+      build,
+      buildRatio: build / idleBuild,
+      putsDuringBuild,
+      entry: (index?.bytes ?? NaN) / this.#rows,
+    };
   }
 
   async lookups(): Promise<number> {
@@ -152,6 +159,14 @@ export class DataLoads {
     });
     const times = await timesDuring(Promise.all([this.#store.delete(ROWS, LONG), ...watches]), () => turn());
     return { longestStall: times.reduce((a, b) => Math.max(a, b)), turn: quantile(times, 0.99) };
+  }
+
+  /** Returns the seconds until the index is ready. */
+  async #buildIndex(): Promise<number> {
+    const began = performance.now();
+    await this.#store.createIndex(INDEX, { ...ROWS, path: "/id" });
+    while ((await this.#store.indexes())[0]?.state === "building") await delay(50);
+    return (performance.now() - began) / 1000;
   }
 
   #lookUp(n: number): ReturnType<Store["list"]> {

@@ -10,6 +10,8 @@ export interface Load extends Target {
   readonly connections: number;
   readonly inFlight: number;
   readonly keys: number;
+  /** The number of the key at which a fill begins. The default is 0. */
+  readonly firstKey?: number;
   /** The load runs this long before the measurement begins. */
   readonly warmUpMs: number;
   readonly measureMs: number;
@@ -76,12 +78,13 @@ class Run {
   #to: number | undefined;
   #stopping = false;
   #failed = 0;
-  #filled = 0;
+  #filled: number;
   /** This is the state of xorshift32, so every system gets the same keys in the same order. */
   #random = 0x9e3779b9;
 
   constructor(load: Load) {
     this.#load = load;
+    this.#filled = load.firstKey ?? 0;
   }
 
   begin(): void {

@@ -24,11 +24,12 @@ export interface Measurement {
 }
 
 /** Puts every key once, so that gets find them. */
-export async function fill(subject: Subject, keys: number): Promise<void> {
-  const load = { keys, valueBytes: VALUE_BYTES, connections: 16, inFlight: 256, warmUpMs: 0, measureMs: 0 };
+export async function fill(subject: Subject, keys: number, firstKey = 0): Promise<void> {
+  const load = { keys, firstKey, valueBytes: VALUE_BYTES, connections: 16, inFlight: 256, warmUpMs: 0, measureMs: 0 };
   const target = { credentials: subject.credentials, host: await subject.leader() };
   const { operations, failed } = await generate({ ...load, ...target, kind: "fill" });
-  if (operations !== keys) throw new Error(`Only ${operations} of ${keys} keys were written; ${failed} puts failed`);
+  if (operations !== keys - firstKey)
+    throw new Error(`Only ${operations} of ${keys - firstKey} keys were written; ${failed} puts failed`);
 }
 
 /** @param helpers - further processes whose CPU time does not count as other work */

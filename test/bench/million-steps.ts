@@ -1,5 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { EtcdClient } from "../chaos/etcd-client.ts";
+import { settle } from "./isolation.ts";
 import { fill } from "./measurement.ts";
 import { Probe, type Waits } from "./probe.ts";
 import type { Subject } from "./subjects.ts";
@@ -7,7 +8,6 @@ import { residentBytesOf } from "./system.ts";
 
 const PREFIX = "bench/";
 const TIMEOUT_MS = 300_000;
-const SETTLE_MS = 2_000;
 const POLL_MS = 20;
 const ATTEMPT_MS = 1_000;
 
@@ -22,21 +22,25 @@ export interface Step {
 }
 
 export interface Filled {
-  /** The growth of all members' memory, divided by the numbers of keys and members. */
-  readonly residentBytesPerKey: number;
-  /** The same after all members were killed and restarted. */
-  readonly restartedBytesPerKey: number;
+  /** The growth of a member's memory for each key after the first quarter. */
+  readonly bytesPerKey: number;
+  /** The rest of a member's memory: its heap, its log and its buffers. */
+  readonly fixedBytes: number;
+  /** All of a member's memory, after all members were killed and restarted. */
+  readonly restartedBytes: number;
   readonly steps: readonly Step[];
 }
 
 /** Puts all keys, runs every operation that touches all of them, and deletes them. */
 export async function workThrough(subject: Subject, keys: number): Promise<Filled> {
-  const before = resident(subject);
   const host = await subject.leader();
-  const steps = [await watched("fill", host, async () => fill(subject, keys))];
-  await delay(SETTLE_MS);
-  const perKey = (): number => (resident(subject) - before) / keys / subject.pids.length;
-  const residentBytesPerKey = perKey();
+  // With a million keys, the first quarter fills the log in memory, and grows the heap to its usual size.
+  const firstKeys = Math.floor(keys / 4);
+  const steps = [await watched("fill of the first quarter", host, async () => fill(subject, firstKeys))];
+  const firstBytes = await settledBytes(subject);
+  steps.push(await watched("fill of the rest", host, async () => fill(subject, keys, firstKeys)));
+  const filledBytes = await settledBytes(subject);
+  const bytesPerKey = (filledBytes - firstBytes) / (keys - firstKeys);
   const client = new EtcdClient(`http://${host}`);
   try {
     steps.push(await watched("full snapshot download", host, async () => client.snapshot()));
@@ -47,14 +51,14 @@ export async function workThrough(subject: Subject, keys: number): Promise<Fille
   }
   steps.push(await restart(subject));
   const leader = await subject.leader();
-  const restartedBytesPerKey = perKey();
+  const restartedBytes = resident(subject);
   const after = new EtcdClient(`http://${leader}`);
   try {
     steps.push(await watched("delete by prefix", leader, async () => remove(after)));
   } finally {
     after.close();
   }
-  return { residentBytesPerKey, restartedBytesPerKey, steps };
+  return { bytesPerKey, fixedBytes: filledBytes - keys * bytesPerKey, restartedBytes, steps };
 }
 
 async function watched(name: string, host: string, work: () => Promise<unknown>): Promise<Step> {
@@ -122,8 +126,14 @@ export function stallMsIn(metrics: string): number | undefined {
   return Number(seconds) * 1000;
 }
 
+async function settledBytes(subject: Subject): Promise<number> {
+  await settle(subject.pids);
+  return resident(subject);
+}
+
+/** Returns the average memory of a member. */
 function resident({ pids }: Subject): number {
-  return pids.reduce((sum, pid) => sum + residentBytesOf(pid), 0);
+  return pids.reduce((sum, pid) => sum + residentBytesOf(pid), 0) / pids.length;
 }
 
 function expectCount(what: string, found: number, expected: number): void {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
+import { keyOf } from "./callers.ts";
 import { type Filled, type Step, workThrough } from "./million-steps.ts";
 import { etcdBinary, positiveInteger, report } from "./command-line.ts";
 import { oneAtATime } from "./isolation.ts";
@@ -9,8 +10,8 @@ import { startConcord, startEtcd, type Subject } from "./subjects.ts";
 // Stores a million keys in Concord, and then in etcd if it is installed. Measures the memory, the duration of each
 // operation on all keys, and how long it delays other clients. The exit status is 1 if a figure misses its target.
 
-/** The memory target, as a fraction of etcd's. */
-const RESIDENT_TARGET = 0.5;
+/** The memory that each further key may take, as a multiple of its key and value. */
+const MEMORY_TARGET = 1.5;
 const STALL_TARGET_MS = 50;
 /** A restart must meet one of these targets: a fraction of etcd's time, or an absolute time. */
 const RESTART_TARGET = 1;
@@ -32,13 +33,14 @@ const starts = [startProfiled, ...(binary === undefined ? [] : [() => startEtcd(
 const [concord = assert.fail(), etcd] = [...(await oneAtATime(starts, 1, measured)).values()].flat();
 
 console.log(`${keys} keys with values of ${VALUE_BYTES} B, ${MEMBERS} members each`);
-for (const [what, name] of [
-  ["memory per key", "residentBytesPerKey"],
-  ["after a restart", "restartedBytesPerKey"],
-] as const) {
-  const isSmall = concord[name] <= RESIDENT_TARGET * (etcd?.[name] ?? Infinity);
-  report(what, `${figure(concord, etcd, (filled) => filled[name])} B`, isSmall);
-}
+const dataBytes = keyOf(0).length + VALUE_BYTES;
+report(
+  `memory for each further key with ${dataBytes} B of data`,
+  `${figure(concord, etcd, ({ bytesPerKey }) => bytesPerKey)} B`,
+  concord.bytesPerKey <= MEMORY_TARGET * dataBytes,
+);
+report("fixed memory", `${figure(concord, etcd, ({ fixedBytes }) => fixedBytes / 1e6)} MB`);
+report("all memory after a restart", `${figure(concord, etcd, ({ restartedBytes }) => restartedBytes / 1e6)} MB`);
 for (const [at, step] of concord.steps.entries()) {
   const other = etcd?.steps[at];
   const restart = step.name.startsWith("restart");

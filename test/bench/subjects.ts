@@ -1,4 +1,5 @@
 import { closeSync, openSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { type LocalMember, memberArguments } from "../../node/cli/local-cluster.ts";
 import { freeMembers, ProcessCluster } from "../chaos/cluster.ts";
 import { EtcdClient } from "../chaos/etcd-client.ts";
@@ -51,10 +52,25 @@ const LEADER_TIMEOUT_MS = 180_000;
 const POLL_MS = 50;
 
 /** @param binary - the path of etcd 3.7. It runs with its default settings. */
-export async function startEtcd(binary: string, size: number): Promise<Subject> {
+export const startEtcd = (binary: string, size: number): Promise<Subject> =>
+  startOther("etcd", size, (member, all) => spawnEtcd(binary, member, all));
+
+/** Starts the Concord of another commit, with the settings of `startConcord`. */
+export const startCheckout = (checkout: string, size: number): Promise<Subject> =>
+  startOther("concord", size, (member, all) =>
+    spawnMember(process.execPath, [join(checkout, "node/cli/concord.js"), ...memberArguments(member, all)], member, {
+      MALLOC_ARENA_MAX: "2",
+    }),
+  );
+
+async function startOther(
+  name: string,
+  size: number,
+  start: (member: LocalMember, all: readonly LocalMember[]) => Child,
+): Promise<Subject> {
   const directory = temporaryFolder();
   const members = await freeMembers(directory, size);
-  const processes = processesOf(directory, members, "SIGKILL", (member) => spawnEtcd(binary, member, members));
+  const processes = processesOf(directory, members, "SIGKILL", (member) => start(member, members));
   const leader = async (): Promise<string> => leaderOf(members);
   try {
     await leader();
@@ -62,7 +78,7 @@ export async function startEtcd(binary: string, size: number): Promise<Subject> 
     await processes.stop();
     throw error;
   }
-  return Object.assign(processes, { name: "etcd", leader });
+  return Object.assign(processes, { name, leader });
 }
 
 /** Starts a process for each member. Extend the result with `Object.assign`, because a spread would freeze `pids`. */
@@ -100,9 +116,12 @@ export function spawnEtcd(
   all: readonly LocalMember[],
   settings: NodeJS.ProcessEnv = {},
 ): Child {
+  return spawnMember(binary, [...etcdArguments(member, all), "--log-level=error"], member, settings);
+}
+
+function spawnMember(program: string, flags: string[], member: LocalMember, settings: NodeJS.ProcessEnv): Child {
   const log = openSync(member.logFile, "a");
-  const flags = [...etcdArguments(member, all), "--log-level=error"];
-  const child = new Child(binary, flags, { stdio: ["ignore", log, log], env: { ...process.env, ...settings } });
+  const child = new Child(program, flags, { stdio: ["ignore", log, log], env: { ...process.env, ...settings } });
   closeSync(log);
   return child;
 }
