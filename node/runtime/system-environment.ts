@@ -19,7 +19,9 @@ export const systemEnvironment: Environment = {
     return () => clearTimeout(timer);
   },
   defer(callback) {
-    // Deferred work serves many requests, so it must not inherit the async context of one.
-    currentRequest.exit(setImmediate, callback);
+    // Deferred work serves many requests, so it must not inherit the async context of one. Most callers are in
+    // none, and leaving it would still build two maps.
+    if (currentRequest.getStore() === undefined) setImmediate(callback);
+    else currentRequest.exit(setImmediate, callback);
   },
 };

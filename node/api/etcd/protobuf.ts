@@ -6,6 +6,8 @@ import type { Field, FieldType, MessageSchema } from "./schema.ts";
 
 type Message = Record<string, unknown>;
 type Scalar = Exclude<FieldType, { kind: "message" }>;
+/** protobufjs declares its 64-bit integers without their methods. */
+type Long = { toString(): string };
 
 const VARINT = 0;
 export const SIZED = 2;
@@ -122,7 +124,7 @@ function readField(reader: protobuf.Reader, field: Field, message: Message, dept
 }
 
 function readScalar(reader: protobuf.Reader, type: Scalar): unknown {
-  if (type.kind === "int64" || type.kind === "uint64") return reader[type.kind]().toString();
+  if (type.kind === "int64" || type.kind === "uint64") return (reader[type.kind]() as Long).toString();
   if (type.kind !== "enum") return reader[type.kind]();
   const number = reader.int32();
   return type.names.get(number) ?? number;

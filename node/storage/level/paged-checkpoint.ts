@@ -127,11 +127,11 @@ export class PagedCheckpoint {
   }
 
   put(write: PendingWrite, pages: readonly Page[]): Promise<void> {
-    return this.#attempt(() => this.#writeRows(pages, (page) => write.put(page)));
+    return this.#attempt(() => this.#writeRows(write, pages, (page) => write.put(page)));
   }
 
   remove(write: PendingWrite, numbers: readonly number[]): Promise<void> {
-    return this.#attempt(() => this.#writeRows(numbers, (number) => write.remove(number)));
+    return this.#attempt(() => this.#writeRows(write, numbers, (number) => write.remove(number)));
   }
 
   commit(write: PendingWrite, meta: CheckpointMeta): Promise<void> {
@@ -260,7 +260,7 @@ export class PagedCheckpoint {
     this.#broken = false;
   }
 
-  async #writeRows<T>(items: readonly T[], rowOf: (item: T) => Row | undefined): Promise<void> {
+  async #writeRows<T>(write: PendingWrite, items: readonly T[], rowOf: (item: T) => Row | undefined): Promise<void> {
     for (let next = 0; next < items.length;) {
       const changes: Change[] = [];
       for (let bytes = 0; next < items.length && changes.length < BATCH_ROWS_MAX && bytes < BATCH_BYTES_MAX;) {
@@ -270,6 +270,7 @@ export class PagedCheckpoint {
         bytes += row[1].length;
       }
       await this.#database.write(changes, { sync: false });
+      write.memory.reset();
     }
   }
 

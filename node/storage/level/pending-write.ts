@@ -1,6 +1,6 @@
 import type { CheckpointMeta, Page } from "../checkpoint-store.ts";
 import { PageTable, type PageTotals } from "./page-table.ts";
-import { type MetaRow, pageKey, pageValue } from "./rows.ts";
+import { type MetaRow, pageKey, pageValue, RowMemory } from "./rows.ts";
 import type { ObsoleteRow, Row } from "./scan.ts";
 
 /**
@@ -10,6 +10,8 @@ import type { ObsoleteRow, Row } from "./scan.ts";
 export class PendingWrite {
   readonly generation: number;
   readonly totals: PageTotals;
+  /** Holds the rows that `put` returns. */
+  readonly memory = new RowMemory();
   readonly #groupId: number;
   readonly #base: PageTable;
   readonly #changed = new PageTable();
@@ -25,7 +27,7 @@ export class PendingWrite {
 
   put({ number, bytes }: Page): Row {
     const key = pageKey(number, this.generation);
-    const { value, crc } = pageValue(this.#groupId, key, bytes);
+    const { value, crc } = pageValue(this.#groupId, key, bytes, this.memory);
     this.#forget(number);
     const page = { number, generation: this.generation, crc, length: bytes.length };
     this.#changed.set(page);

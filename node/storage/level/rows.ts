@@ -45,7 +45,27 @@ const KIND_META = 3;
 /** Version, kind, group. The CRC follows. */
 const HEAD_BYTES = 1 + 1 + 4;
 const CRC_BYTES = 4;
+/** Twice the slice of pages that a checkpoint writes at a time. */
+const ROW_MEMORY_BYTES = 512 << 10;
 const TWO_32 = 0x1_0000_0000;
+
+/** Holds the rows of one batch after the other, because V8 starts a full collection for each 64 MiB of new buffers. */
+export class RowMemory {
+  readonly #bytes = new Uint8Array(ROW_MEMORY_BYTES);
+  #used = 0;
+
+  /** Returns bytes with arbitrary contents. */
+  allocate(length: number): Uint8Array {
+    if (this.#used + length > this.#bytes.length) return new Uint8Array(length);
+    this.#used += length;
+    return this.#bytes.subarray(this.#used - length, this.#used);
+  }
+
+  /** Invalidates all rows so far. */
+  reset(): void {
+    this.#used = 0;
+  }
+}
 
 export function pageKey(number: number, generation: number): Uint8Array {
   const key = new Uint8Array(KEY_BYTES);
@@ -70,9 +90,10 @@ export function pageValue(
   groupId: number,
   key: Uint8Array,
   bytes: Uint8Array | undefined,
+  memory?: RowMemory,
 ): { readonly value: Uint8Array; readonly crc: number } {
   const kind = bytes === undefined ? KIND_REMOVED : KIND_PAGE;
-  return withChecksum(groupId, kind, key, bytes ?? new Uint8Array(0));
+  return withChecksum(groupId, kind, key, bytes ?? new Uint8Array(0), memory);
 }
 
 /** @throws CodecError if the row is corrupt or does not match its key. */
@@ -113,9 +134,11 @@ function withChecksum(
   kind: number,
   key: Uint8Array,
   bytes: Uint8Array,
+  memory?: RowMemory,
 ): { value: Uint8Array; crc: number } {
-  const value = new Uint8Array(HEAD_BYTES + CRC_BYTES + bytes.length);
-  const view = new DataView(value.buffer);
+  const length = HEAD_BYTES + CRC_BYTES + bytes.length;
+  const value = memory?.allocate(length) ?? new Uint8Array(length);
+  const view = new DataView(value.buffer, value.byteOffset);
   value[0] = ROW_VERSION;
   value[1] = kind;
   view.setUint32(2, groupId, true);
