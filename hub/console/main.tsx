@@ -97,9 +97,10 @@ function Frame({ about }: { about: About }): VNode {
   useIdentity(PRUNE_MS);
   const permissions = useOwnPermissions();
   chrome.useFocusOnNavigation(id);
+  // A link that came before the others would move under the pointer.
   const links = (): VNode[] =>
-    ownPages().map((page) => (
-      <chrome.PageLink {...page} isCurrent={page.id === id}>
+    (permissions.data ? ownPages() : []).map((page) => (
+      <chrome.PageLink key={page.id} {...page} isCurrent={page.id === id}>
         {page.id === "conversations" && count.value !== "" && <Tag tone="warn">{count.value}</Tag>}
       </chrome.PageLink>
     ));

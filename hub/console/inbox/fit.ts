@@ -46,7 +46,7 @@ export async function fitFile(file: File, { files: rules }: ReplyRules): Promise
   const reduced = isPicture && jpeg ? await asJpeg(file, jpeg.bytes).catch(() => undefined) : undefined;
   if (reduced !== undefined)
     return { file: reduced, remark: `${cause}. It will be sent as a JPEG of ${size(reduced.size)}.` };
-  return { file, problem: `${cause}. Remove it, and send ${rule ? "a smaller file" : "a JPEG or a PDF"} or a link.` };
+  return { file, problem: `${cause}. Remove it, and send ${rule ? "a smaller file" : "a picture, a PDF"} or a link.` };
 }
 
 /** Rejects if the browser cannot decode the picture. */

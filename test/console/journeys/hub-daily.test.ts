@@ -101,6 +101,7 @@ test("hub: a search finds an old message, jumps to it, and continues after an ea
   await hub.call("POST", "/v1/people/ann/messages", { messages: texts.map((text) => ({ role: "user", text })) });
   await hub.say("ben", { text: "Is a-2291 mine?" });
   const page = await asAgent(hub, "#/conversations");
+  await page.setViewportSize({ width: 390, height: 844 });
   // The hub stops early only after two seconds, so its first page is cut short and marked instead.
   const stopEarly: Parameters<Page["route"]>[1] = async (route) => {
     const response = await route.fetch({ url: `${route.request().url()}&limit=1` });
@@ -117,7 +118,12 @@ test("hub: a search finds an old message, jumps to it, and continues after an ea
   for (const key of ["ArrowDown", "Enter"]) await page.keyboard.press(key);
   const found = log(page).locator("article:focus");
   await sees(found, "Order A-2291");
-  expect((await found.boundingBox())?.y).toBeGreaterThan(0);
+  await field(page, "Reply in the web chat").waitFor();
+  const margins = async (): Promise<number> => {
+    const [inner, outer] = [(await found.boundingBox())!, (await log(page).boundingBox())!];
+    return Math.min(inner.y - outer.y, outer.y + outer.height - inner.y - inner.height);
+  };
+  await expect.poll(margins).toBeGreaterThan(0);
   await sees(log(page), /Number 105\..*Show newer messages$/s);
   await field(page, "Reply in the web chat").fill("Found it");
   await page.keyboard.press("Enter");

@@ -171,7 +171,13 @@ test("hub: a token that may only read one person is offered nothing else", async
   await hub.call(hub.token, "POST /v1/hooks/sandbox", { messages: [{ from: "ann", text: "Hello" }] });
   const token = await hub.user("reader", "read hub/person/sandbox:ann");
   const page = await signedIn({ url: hub.url, token }, "#/activity");
-  await sees(page.getByRole("navigation", { name: "Pages", exact: true }), /^Conversations\s+Concord/);
+  const pages = page.getByRole("navigation", { name: "Pages", exact: true });
+  await sees(pages, /^Conversations\s+Concord/);
+  // No link appears before the permissions are known, because it could move while it is being clicked.
+  await page.route("**/v1/me/permissions*", (route) => route.abort());
+  await page.reload();
+  await sees(pages, /^Concord/);
+  await page.unrouteAll();
   await sees(main(page), "cannot list people");
   await field(page, "Search").fill("sandbox:ann");
   await page.keyboard.press("Enter");
