@@ -13,9 +13,9 @@ const main = (page: Page) => page.getByRole("main");
 const dialog = (page: Page) => page.getByRole("dialog").last();
 const HTML = "<img src=x onerror=alert(1)>";
 
-async function asAgent(hub: HubWithService, view: string, ...flags: string[]): Promise<Page> {
+async function asAgent(hub: HubWithService, view: string): Promise<Page> {
   const page = await (await openProfile()).tab(hub.url, view);
-  await signInAsAgent(page, await hub.agent("maria", ...flags));
+  await signInAsAgent(page, { ...(await hub.agent("maria")), name: "Maria" });
   return page;
 }
 
