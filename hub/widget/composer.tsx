@@ -1,8 +1,11 @@
 import type { VNode } from "preact";
 import { useRef } from "preact/hooks";
 import { Icon } from "./icon.tsx";
-import { attached, draft, notice, send } from "./session.ts";
+import { session } from "./page.ts";
 import { say, setting } from "./settings.ts";
+
+const { notice } = session;
+const { draft, files: attached } = session.unsent;
 
 const CHARACTERS_MAX = 4000;
 const FILES_MAX = 10;
@@ -18,18 +21,16 @@ export function attach(event: Event, given: FileList | null | undefined): void {
   event.preventDefault();
   const fitting = [...given].filter(({ size }) => size <= FILE_MB_MAX * 1e6);
   const all = [...attached.value, ...fitting];
-  attached.value = all.slice(0, FILES_MAX);
-  notice.value = all.length > FILES_MAX ? say("too-many", FILES_MAX) : "";
-  if (fitting.length < given.length) notice.value = say("too-large", FILE_MB_MAX);
+  session.write(draft.value, all.slice(0, FILES_MAX));
+  if (all.length > FILES_MAX) notice.value = ["too-many", FILES_MAX];
+  if (fitting.length < given.length) notice.value = ["too-large", FILE_MB_MAX];
 }
 
 function submit(event: Event): void {
   event.preventDefault();
   const text = draft.value.trim();
-  notice.value = text.length > CHARACTERS_MAX ? say("too-long", CHARACTERS_MAX) : "";
-  if (notice.value !== "" || (text === "" && attached.value.length === 0)) return;
-  send(text, attached.value);
-  [draft.value, attached.value] = ["", []];
+  notice.value = text.length > CHARACTERS_MAX ? ["too-long", CHARACTERS_MAX] : undefined;
+  if (notice.value === undefined && (text !== "" || attached.value.length > 0)) session.send();
 }
 
 export function Composer(): VNode {
@@ -62,7 +63,7 @@ export function Composer(): VNode {
         placeholder={say("message")}
         aria-label={say("message")}
         enterkeyhint="send"
-        onInput={(event) => ([draft.value, notice.value] = [event.currentTarget.value, ""])}
+        onInput={(event) => session.write(event.currentTarget.value)}
         onKeyDown={(event) => event.key === "Enter" && !event.shiftKey && !isComposing(event) && submit(event)}
         onPaste={(event) => event.clipboardData?.getData("text") || attach(event, event.clipboardData?.files)}
       />

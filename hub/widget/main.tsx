@@ -1,7 +1,10 @@
 // The entry of widget.js. See docs/hub/web-chat.md.
+import { effect } from "@preact/signals";
 import { render } from "preact";
-import { isOpen, run, seen } from "./session.ts";
-import { setting } from "./settings.ts";
+import { installApi } from "./api.ts";
+import { keepInPage } from "./host.ts";
+import { session, startSession } from "./page.ts";
+import { language, position, setting } from "./settings.ts";
 import styles from "./widget.css?inline";
 import { Widget } from "./widget.tsx";
 
@@ -16,10 +19,21 @@ function accentColours(): string {
   return accent === undefined ? "" : `--accent: ${accent}; --on-accent: ${isLight ? "#000" : "#fff"}`;
 }
 
+/** Applies the position and the language, which can change. */
+function applySettings(root: HTMLElement): void {
+  const { side, offsetX, offsetY } = position.value;
+  for (const name of ["left", "right"]) root.classList.toggle(name, side === name);
+  for (const [name, offset] of Object.entries({ "--x": offsetX, "--y": offsetY })) {
+    const pixels = parseFloat(String(offset));
+    root.style.setProperty(name, pixels >= 0 ? `${pixels}px` : null);
+  }
+  if (language.value === undefined) root.removeAttribute("lang");
+  else root.lang = language.value;
+  root.dir = language.value === "ar" ? "rtl" : "";
+}
+
 function mount(): void {
-  if (document.querySelector("concord-chat") !== null) return;
-  // Some routers replace the body with each navigation.
-  const host = document.documentElement.appendChild(document.createElement("concord-chat"));
+  const host = document.createElement("concord-chat");
   const shadow = host.attachShadow({ mode: "open" });
   // Unlike a style element, a constructed sheet needs no exception in a content security policy.
   const sheet = new CSSStyleSheet();
@@ -28,20 +42,19 @@ function mount(): void {
   const root = shadow.appendChild(document.createElement("div"));
   Object.assign(root, { className: `root ${setting("theme") ?? ""}`, popover: "manual" });
   root.style.cssText = accentColours();
-  // In the top layer, no transform or stacking order of the page can move or cover the widget.
-  if ("popover" in HTMLElement.prototype) root.showPopover();
-  // Keep key events from the page, whose shortcuts cannot detect that the visitor is typing in a shadow tree.
-  for (const type of ["keydown", "keypress", "keyup"]) root.addEventListener(type, (event) => event.stopPropagation());
+  effect(() => applySettings(root));
   // A phone's keyboard covers the page instead of making it smaller.
   for (const type of ["resize", "scroll"])
     visualViewport?.addEventListener(type, function (this: VisualViewport) {
       root.style.setProperty("--top", this.scale === 1 ? `${this.offsetTop}px` : null);
       root.style.setProperty("--height", this.scale === 1 ? `${this.height}px` : null);
     });
+  keepInPage(host, root, () => session.isOpen.value && session.recheck());
+  startSession();
   render(<Widget />, root);
-  let running: Promise<never> | undefined;
-  isOpen.subscribe((value) => void ((value || seen.value !== "") && (running ??= run())));
 }
 
-if (document.readyState === "loading") document.addEventListener("DOMContentLoaded", mount);
-else mount();
+if (installApi()) {
+  if (document.readyState === "loading") document.addEventListener("DOMContentLoaded", mount);
+  else mount();
+}

@@ -1,16 +1,21 @@
+import { computed } from "@preact/signals";
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { ChatMessage, MessageFile } from "../client/browser.ts";
 import { Link, MessageText } from "../message-text/message-text.tsx";
 import { Icon } from "./icon.tsx";
-import { chat, isOffline, isRejected, loadedAt, messages, notice, send, takeBack } from "./session.ts";
-import { say } from "./settings.ts";
+import { session } from "./page.ts";
+import { isRejected } from "./session.ts";
+import { locale, say } from "./settings.ts";
 
-const TIME = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
+const { chat, isOffline, loadedAt, messages, notice } = session;
+const times = computed(() => new Intl.DateTimeFormat(locale.value, { dateStyle: "medium", timeStyle: "short" }));
 /** A message shows its time if at least this long has passed since the previous one. */
 const PAUSE_MS = 15 * 60_000;
 
-export const reportFailure = (): void => void (notice.value = say("failed"));
+export const reportFailure = (): void => void (notice.value = ["failed"]);
+
+export const Dots = (): VNode => <div class="dots" role="img" aria-label={say("writing")} children="•••" />;
 
 function Attachment({ file }: { file: MessageFile }): VNode {
   const [src, setSrc] = useState("");
@@ -32,7 +37,7 @@ function Attachment({ file }: { file: MessageFile }): VNode {
 function Choices({ message: { id: replyTo, choices = [] } }: { message: ChatMessage }): VNode {
   const isAnswered = messages.value.some((each) => each.replyTo === replyTo && each.choice !== undefined);
   const buttons = choices.map(({ id, text, url }) => {
-    const pick = isAnswered ? undefined : (): void => send(text, [], { choice: id, replyTo });
+    const pick = isAnswered ? undefined : (): void => session.send({ text, choice: id, replyTo });
     if (url !== undefined) return <Link url={url} hasRelativeLinks children={text} />;
     return <button dir="auto" aria-disabled={isAnswered} onClick={pick} children={text} />;
   });
@@ -49,13 +54,15 @@ export function Message({ message, before }: { message: ChatMessage; before: Cha
   const map = place && `https://www.openstreetmap.org/?mlat=${place.latitude}&mlon=${place.longitude}`;
   return (
     <article class={`${isOwn ? "own" : "answer"} ${status}`} aria-live={isNews ? undefined : "off"}>
-      {isAfterPause && <time dateTime={time} dir="auto" aria-hidden={isNews} children={TIME.format(new Date(time))} />}
+      {isAfterPause && (
+        <time dateTime={time} dir="auto" aria-hidden={isNews} children={times.value.format(new Date(time))} />
+      )}
       <bdi class={isNamed ? "note" : "unseen"}>{isOwn ? say("you") : (sender ?? say("title"))}</bdi>
       {(Boolean(text) || status === "open" || map) && (
         <div class="bubble">
           {text && <MessageText text={text} format={format} hasRelativeLinks />}
           {map && <p dir="auto" children={<Link url={map}>{place.name ?? place.address ?? say("location")}</Link>} />}
-          {status === "open" && <div class="dots" role="img" aria-label={say("writing")} children="•••" />}
+          {status === "open" && <Dots />}
         </div>
       )}
       {files?.map((file) => (
@@ -68,7 +75,7 @@ export function Message({ message, before }: { message: ChatMessage; before: Cha
       {problem && (
         <div class="choices">
           <button onClick={() => void chat.value?.retry(id)}>{say("retry")}</button>
-          <button onClick={() => takeBack(id)}>{say("edit")}</button>
+          <button onClick={() => session.takeBack(id)}>{say("edit")}</button>
         </div>
       )}
     </article>

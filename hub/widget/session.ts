@@ -1,170 +1,315 @@
-import { computed, effect, type ReadonlySignal, type Signal, signal } from "@preact/signals";
+import { batch, computed, type ReadonlySignal, type Signal, signal } from "@preact/signals";
+import { pause } from "../../common/timers.ts";
 import { backoffMs, withJitter } from "../../common/timing.ts";
-import { type Chat, type ChatMessage, type ChatSnapshot, connect } from "../client/browser.ts";
-import { randomKey } from "../history/client/remote.ts";
-import { HUB_URL, say, setting } from "./settings.ts";
+import type { Chat, ChatMessage, ChatSnapshot, Hub, TokenFunction } from "../client/browser.ts";
+import type { TextName } from "./texts.ts";
+import { type Stored, Unsent, type Written } from "./unsent.ts";
+import { type Check, FORGOTTEN, TIMEOUT_MS, Visitor } from "./visitor.ts";
 
-// The widget's state. It reopens a closed chat, and keeps each outgoing message until the hub has stored it.
-
-type Written = Pick<ChatMessage, "id" | "time" | "choice" | "replyTo"> & { text: string; files: File[] };
-
-const CONVERSATION = setting("conversation") ?? "support";
-const TIMEOUT_MS = 15_000;
 /** Shorter interruptions, such as the one after each renewal of the token, are not shown. */
 const OFFLINE_AFTER_MS = 2500;
 
-/** Returns a signal that outlasts a reload. If the browser denies storage, it lasts as long as the page. */
-function stored<Value>(area: "localStorage" | "sessionStorage", name: string, initial: Value): Signal<Value> {
-  const [key, state] = [`concord ${HUB_URL} ${CONVERSATION} ${name}`, signal(initial)];
-  try {
-    const read = (): Value => (state.value = (JSON.parse(window[area].getItem(key) ?? "null") as Value) ?? initial);
-    read();
-    addEventListener("storage", (event) => event.key === key && read());
-  } catch {
-    return state;
-  }
-  effect(() => {
-    try {
-      if (state.value === initial) window[area].removeItem(key);
-      else window[area].setItem(key, JSON.stringify(state.value));
-    } catch {
-      // The storage is full.
-    }
-  });
-  return state;
+/** What a session needs from its page. */
+export interface Page {
+  readonly conversation: string;
+  readonly isOpenAtFirst: boolean;
+  readonly token: TokenFunction;
+  readonly connect: (token: TokenFunction) => Promise<Hub>;
+  readonly stored: Stored;
+  /** Passes a new person, or an empty string for a sign-out, to `hear` in the other tabs. */
+  readonly tell: (person: string) => void;
+  readonly warn: (problem: string, cause: unknown) => void;
 }
-
-export const isOpen: Signal<boolean> = stored("sessionStorage", "open", setting("open") !== undefined);
-export const draft: Signal<string> = stored("sessionStorage", "draft", "");
-/** The time of the newest answer that the visitor has seen. It is empty unless the visitor has a chat. */
-export const seen: Signal<string> = stored("localStorage", "seen", "");
-export const attached: Signal<File[]> = signal([]);
-/** A sentence about the visitor's last action. */
-export const notice: Signal<string> = signal("");
-export const isOffline: Signal<boolean> = signal(false);
-export const chat: Signal<Chat | undefined> = signal();
-export const snapshot: Signal<ChatSnapshot | undefined> = signal();
-/** Messages with a higher `changed` have arrived or changed since the chat was loaded. */
-export const loadedAt: Signal<number> = signal(Infinity);
-const outbox = stored<Written[]>("sessionStorage", "outbox", []);
-const author = stored("sessionStorage", "person", "");
-let offlineTimer: number | undefined;
-
-/** The messages for the visitor. Those of tools and of the system are for the model. */
-export const messages: ReadonlySignal<ChatMessage[]> = computed(() => {
-  const known = snapshot.value?.messages ?? [];
-  const unstored = { person: "", conversation: "", position: 0, changed: 0, role: "user", status: "sending" } as const;
-  const waiting = outbox.value.filter(({ id }) => !known.some((each) => each.id === id));
-  return [
-    ...known,
-    ...waiting.map((each): ChatMessage => ({ ...unstored, ...each, files: each.files.map(({ name }) => ({ name })) })),
-  ].filter(
-    ({ role = "assistant", status, text, files, location }) =>
-      ["user", "assistant"].includes(role) && (status !== "complete" || Boolean(text || (files ?? location))),
-  );
-});
 
 /** Returns whether the hub has rejected a message's content, so that sending it again would not help. */
 export const isRejected = (message: ChatMessage | undefined): boolean =>
   message?.problem?.code !== "CONCORD_MEMBERS_TOO_OLD" &&
   [400, 403, 409, 413].includes(Number(message?.problem?.details["status"]));
 
-const forget = (isDone: (id: string) => boolean): void => {
-  if (outbox.value.some(({ id }) => isDone(id))) outbox.value = outbox.value.filter(({ id }) => !isDone(id));
-};
-const pause = (attempt: number): Promise<void> =>
-  new Promise((resolve) => setTimeout(resolve, withJitter(backoffMs(attempt, 500, TIMEOUT_MS))));
+const retryMs = (attempt: number): number => withJitter(backoffMs(attempt, 500, TIMEOUT_MS));
 
-export function send(text: string, files: File[], fields?: Pick<Written, "choice" | "replyTo">): void {
-  const written = {
-    id: randomKey().replace(/\W/g, "_"),
-    time: new Date().toISOString(),
-    text: text.toWellFormed(),
-    files,
-    ...fields,
-  };
-  outbox.value = [...outbox.value, written];
-  seen.value ||= "0";
-  if (chat.value !== undefined) void deliver(chat.value, written);
-}
+/** Those of tools and of the system are for the model. */
+const isForVisitor = ({ role = "assistant", status, text, files, location }: ChatMessage): boolean =>
+  ["user", "assistant"].includes(role) && (status !== "complete" || Boolean(text || (files ?? location)));
 
-/** Moves a message that is not stored back into the text box. */
-export function takeBack(id: string): void {
-  const { text = "", files = [] } = outbox.value.find((each) => each.id === id) ?? {};
-  draft.value = `${text}\n${draft.value}`.trim();
-  attached.value = [...files.filter((file) => file instanceof File), ...attached.value];
-  chat.value?.discard(id);
-  forget((each) => each === id);
-}
+/**
+ * The widget's state in one tab, without a DOM. It shows and sends only what belongs to the person of the last check,
+ * reopens a closed chat, and keeps each outgoing message until the hub has stored it (ADR 64).
+ */
+export class Session {
+  readonly isOpen: Signal<boolean>;
+  readonly unsent: Unsent;
+  /** A sentence about the visitor's last action. */
+  readonly notice: Signal<[TextName, number?] | undefined> = signal();
+  readonly isOffline: Signal<boolean> = signal(false);
+  readonly chat: Signal<Chat | undefined> = signal();
+  /** Messages with a higher `changed` have arrived or changed since the chat was loaded. */
+  readonly loadedAt: Signal<number> = signal(Infinity);
+  readonly #page: Page;
+  readonly #visitor: Visitor;
+  /** The person to whom the tab's state belongs. It is empty before the first token. */
+  readonly #person: Signal<string>;
+  /** The time of the newest answer that was seen in this browser. It is empty unless the visitor has a chat. */
+  readonly #seen: Signal<string>;
+  readonly #snapshot = signal<ChatSnapshot | undefined>();
+  /** The number of the last check that has succeeded. */
+  readonly #checked = signal(0);
+  /** Until this check has succeeded, another visitor may be looking, so all older content is hidden. */
+  readonly #hiddenUntil = signal(1);
+  /** The number of unread answers at the last check. */
+  readonly #checkedUnread = signal(0);
+  /** The messages that have been passed to the current chat. */
+  readonly #passed = new Set<string>();
+  #connection: AbortController | undefined;
+  #isRunning = false;
+  #isChecking = false;
+  #failures = 0;
+  #retryTimer: ReturnType<typeof setTimeout> | undefined;
+  #offlineTimer: ReturnType<typeof setTimeout> | undefined;
 
-async function deliver(through: Chat, written: Written): Promise<void> {
-  const { text, time: _, ...options } = written;
-  // A reload keeps no files, so the visitor has to attach them again.
-  if (!written.files.every((file) => file instanceof File)) {
-    takeBack(written.id);
-    notice.value = say("attach-again");
-    return;
-  }
-  if ((await through.send(text, options)).position > 0) forget((id) => id === written.id);
-  for (let attempt = 0; chat.value === through && outbox.value.includes(written); attempt += 1) {
-    await pause(attempt);
-    if (!isRejected(messages.value.find(({ id }) => id === written.id))) await through.retry(written.id);
-  }
-}
-
-async function token(): Promise<{ token: string }> {
-  const options = { method: "POST", credentials: "include", signal: AbortSignal.timeout(TIMEOUT_MS) } as const;
-  const response = await fetch(setting("token-url") ?? "/token", options);
-  if (!response.ok) throw new Error(`${response.url} responded with status ${response.status}`);
-  return (await response.json()) as { token: string };
-}
-
-function setConnected(isConnected: boolean): void {
-  if (!isConnected) return void (offlineTimer ??= window.setTimeout(() => (isOffline.value = true), OFFLINE_AFTER_MS));
-  clearTimeout(offlineTimer);
-  [offlineTimer, isOffline.value] = [undefined, false];
-}
-
-/** Shows a chat until it closes, and resolves with the reason. */
-function follow(next: Chat): Promise<unknown> {
-  return new Promise((resolve) =>
-    next.subscribe(() => {
-      const state = next.getSnapshot();
-      setConnected(state.connection === "connected");
-      if (state.connection === "closed") resolve(state.error);
-      if (state.connection !== "connected" && chat.value !== next) return;
-      snapshot.value = state;
-      forget((id) => state.messages.some((each) => each.id === id && each.position > 0));
-      seen.value = messages.value.length === 0 ? "" : seen.value || "0";
-      if (chat.value === next) return;
-      [chat.value, loadedAt.value] = [next, Math.max(0, ...state.messages.map(({ changed }) => changed))];
-      for (const written of outbox.value) void deliver(next, written);
-    }),
+  readonly snapshot: ReadonlySignal<ChatSnapshot | undefined> = computed(() =>
+    this.#checked.value < this.#hiddenUntil.value ? undefined : this.#snapshot.value,
   );
-}
 
-/** Keeps the widget connected for as long as the page lives. */
-export async function run(): Promise<never> {
-  let restored = { person: author.value, draft: draft.value, ids: outbox.value.map(({ id }) => id) };
-  for (let attempt = 0; ; attempt += 1) {
-    setConnected(false);
-    try {
-      const hub = await connect({ url: HUB_URL, token, timeoutMs: TIMEOUT_MS });
-      author.value = hub.identity?.person ?? "";
-      // The texts that someone else has left in this tab must not be sent in the visitor's name.
-      if (![author.value, ""].includes(restored.person)) {
-        forget((id) => restored.ids.includes(id));
-        if (draft.value === restored.draft) draft.value = "";
-      }
-      restored = { ...restored, person: "" };
-      const next = hub.chat(CONVERSATION);
-      console.warn("The chat has closed, and will connect again:", await follow(next));
-      if (chat.value === next) [chat.value, attempt] = [undefined, 0];
-      next.close();
-      await hub.close();
-    } catch (error) {
-      console.warn("The chat cannot connect, and will try again:", error);
+  readonly messages: ReadonlySignal<ChatMessage[]> = computed(() => {
+    const known = this.snapshot.value?.messages ?? [];
+    const waiting = this.unsent.since(this.#checked.value < this.#hiddenUntil.value ? this.#hiddenUntil.value : 0);
+    return [...known, ...waiting.filter(({ id }) => !known.some((each) => each.id === id))].filter(isForVisitor);
+  });
+
+  readonly #unreadTimes = computed(() =>
+    this.messages.value.flatMap(({ role, status, time }) =>
+      role !== "user" && status !== "open" && time > this.#seen.value ? time : [],
+    ),
+  );
+
+  /** The number of unread answers. A new one counts only after a check, because its person may have left. */
+  readonly unread: ReadonlySignal<number> = computed(() =>
+    Math.min(this.#unreadTimes.value.length, this.#checkedUnread.value),
+  );
+
+  constructor(page: Page) {
+    this.#page = page;
+    this.#visitor = new Visitor(page.token, (check) => batch(() => this.#onCheck(check)));
+    this.isOpen = page.stored("sessionStorage", "open", page.isOpenAtFirst);
+    this.#person = page.stored("sessionStorage", "person", "");
+    this.#seen = page.stored("localStorage", "seen", "");
+    this.unsent = new Unsent(page.stored);
+  }
+
+  /** Runs when the page is shown. It connects if the chat is open, or has been used and may have unread answers. */
+  start(): void {
+    if (this.#isRunning) return;
+    // Such texts were written before any token, and someone else may have signed in since.
+    if (this.#person.value === "" && this.unsent.discardBefore(Infinity)) this.notice.value = ["discarded"];
+    this.#hide();
+    if (this.isOpen.value || this.#seen.value !== "") this.#check();
+  }
+
+  open(): void {
+    if (this.isOpen.value) return;
+    this.start();
+    this.#hide();
+    this.#check();
+    this.isOpen.value = true;
+  }
+
+  /** Checks the visitor at a moment at which they may have changed. With `mustHide`, nothing is shown meanwhile. */
+  recheck(mustHide = false): void {
+    if (!this.#isRunning || (this.#isChecking && !mustHide)) return;
+    if (mustHide) this.#hide();
+    this.#check();
+  }
+
+  /** Replaces the draft. The check at its start records who is writing it. */
+  write(text: string, files = this.unsent.files.value): void {
+    this.notice.value = undefined;
+    if (this.unsent.write(text, files, this.#visitor.currentCheck)) this.#check();
+  }
+
+  /** Sends the draft, or the text of a button, once a check has confirmed its writer. */
+  send(button?: Pick<Written, "text" | "choice" | "replyTo">): void {
+    this.unsent.submit(this.#visitor.nextCheck, button);
+    this.#seen.value ||= "0";
+    this.#check();
+  }
+
+  /** Moves a message that is not stored back into the text box. */
+  takeBack(id: string): void {
+    this.chat.value?.discard(id);
+    this.unsent.takeBack(id);
+  }
+
+  markAsSeen(): void {
+    const newest = this.#unreadTimes.value.toSorted().at(-1);
+    if (newest !== undefined) [this.#seen.value, this.#checkedUnread.value] = [newest, 0];
+  }
+
+  /** Forgets the visitor in every tab. */
+  signOut(): void {
+    this.hear("");
+    this.#page.tell("");
+  }
+
+  /** Takes what another tab has passed to `tell`. */
+  hear(person: string): void {
+    if (person !== "") return person === this.#person.value ? undefined : this.recheck(true);
+    batch(() => {
+      this.stop();
+      this.#forgetBefore(Infinity);
+      this.#person.value = this.#seen.value = "";
+      this.isOpen.value = false;
+    });
+  }
+
+  /** Ends all requests and hides everything, because the visitor is leaving. */
+  stop(): void {
+    this.#hide();
+    this.#snapshot.value = undefined;
+    this.unsent.dropHiddenFiles();
+    this.#isRunning = this.#isChecking = false;
+    this.#failures = 0;
+    this.#visitor.forget();
+    this.#disconnect();
+    clearTimeout(this.#retryTimer);
+    this.#setOnline(true);
+  }
+
+  #hide(): void {
+    batch(() => {
+      this.#hiddenUntil.value = this.#visitor.nextCheck;
+      this.unsent.hideDraft();
+    });
+  }
+
+  #check(): void {
+    this.#isRunning = this.#isChecking = true;
+    if (this.chat.value === undefined) this.#setOnline(false);
+    this.#visitor.check().catch((error: unknown) => {
+      if (error === FORGOTTEN) return;
+      this.#isChecking = false;
+      this.#retry("The chat has no token, and will try again:", error);
+    });
+  }
+
+  #retry(problem: string, cause: unknown): void {
+    this.#page.warn(problem, cause);
+    this.#setOnline(false);
+    clearTimeout(this.#retryTimer);
+    this.#retryTimer = setTimeout(() => this.#check(), retryMs(this.#failures++));
+  }
+
+  #onCheck(check: Check): void {
+    const { number, person } = check;
+    const before = this.#person.value;
+    if (person !== before) {
+      if (before !== "") this.#forgetBefore(number);
+      this.#person.value = person;
+      this.#page.tell(person);
     }
-    await pause(attempt);
+    this.#isChecking = false;
+    this.#checked.value = number;
+    if (number >= this.#hiddenUntil.value) this.unsent.showDraft();
+    this.#checkedUnread.value = this.#unreadTimes.value.length;
+    clearTimeout(this.#retryTimer);
+    if (this.#connection === undefined) void this.#connect(check);
+    else if (this.chat.value?.getSnapshot().connection === "connected") this.#onConnected(this.chat.value);
+  }
+
+  /** Drops the last person's chat, and what was written before a check that has found someone else. */
+  #forgetBefore(check: number): void {
+    // The next visitor is told only about a message that they have just tried to send.
+    const wasSending = this.unsent.isWaitingFor(check);
+    this.unsent.discardBefore(check);
+    this.notice.value = wasSending ? ["discarded"] : undefined;
+    this.#disconnect();
+    this.#snapshot.value = undefined;
+  }
+
+  #disconnect(): void {
+    this.#connection?.abort();
+    this.#connection = this.chat.value = undefined;
+    this.#passed.clear();
+  }
+
+  /** A connection gets only the tokens of its own person, so none of its retries can write to another history. */
+  async #connect(first: Check): Promise<void> {
+    const { signal } = (this.#connection = new AbortController());
+    const unused = [first];
+    const token: TokenFunction = async () => {
+      signal.throwIfAborted();
+      const { issued } = unused.pop() ?? (await this.#visitor.renew());
+      signal.throwIfAborted();
+      return issued;
+    };
+    let hub: Hub | undefined;
+    const end = (cause: unknown): void => {
+      if (signal.aborted) return;
+      this.#disconnect();
+      this.#retry("The chat is not connected, and will try again:", cause);
+    };
+    try {
+      this.#setOnline(false);
+      signal.addEventListener("abort", () => void hub?.close());
+      hub = await this.#page.connect(token);
+      if (signal.aborted) return await hub.close();
+      const chat = hub.chat(this.#page.conversation, { typing: true });
+      signal.addEventListener("abort", chat.close);
+      chat.subscribe(() => {
+        const state = chat.getSnapshot();
+        if (!signal.aborted) this.#onSnapshot(chat, state);
+        if (state.connection === "closed") end(state.error);
+      });
+    } catch (error) {
+      end(error);
+    }
+  }
+
+  #onSnapshot(chat: Chat, state: ChatSnapshot): void {
+    if (state.connection !== "connected") this.#setOnline(false);
+    if (state.connection !== "connected" && this.chat.value !== chat) return;
+    const wasConnected = this.chat.value === chat && this.#snapshot.value?.connection === "connected";
+    batch(() => {
+      if (this.chat.value !== chat) this.loadedAt.value = Math.max(0, ...state.messages.map(({ changed }) => changed));
+      this.chat.value = chat;
+      this.#snapshot.value = state;
+      this.unsent.remove((id) => state.messages.some((each) => each.id === id && each.position > 0));
+      const hasChat = state.messages.some(isForVisitor) || this.unsent.outbox.value.length > 0;
+      this.#seen.value = hasChat ? this.#seen.value || "0" : "";
+    });
+    if (state.connection === "connected" && !wasConnected) this.#onConnected(chat);
+    if (this.#unreadTimes.value.length > this.#checkedUnread.value) this.recheck();
+  }
+
+  #onConnected(chat: Chat): void {
+    this.#failures = 0;
+    this.#setOnline(true);
+    for (const written of this.unsent.confirmedBy(this.#checked.value))
+      if (!this.#passed.has(written.id)) void this.#deliver(chat, written);
+  }
+
+  async #deliver(chat: Chat, written: Written): Promise<void> {
+    const { text, time: _, ...options } = written;
+    const { id } = written;
+    // A reload keeps no files, so the visitor has to attach them again.
+    if (!written.files.every((file) => file instanceof File)) {
+      this.takeBack(id);
+      this.notice.value = ["attach-again"];
+      return;
+    }
+    this.#passed.add(id);
+    if ((await chat.send(text, options)).position > 0) this.unsent.remove((each) => each === id);
+    for (let attempt = 0; this.chat.value === chat && this.unsent.outbox.value.includes(written); attempt += 1) {
+      if (!(await pause(retryMs(attempt), this.#connection?.signal))) return;
+      if (!isRejected(chat.getSnapshot().messages.find((each) => each.id === id))) await chat.retry(id);
+    }
+  }
+
+  #setOnline(isOnline: boolean): void {
+    if (!isOnline)
+      return void (this.#offlineTimer ??= setTimeout(() => (this.isOffline.value = true), OFFLINE_AFTER_MS));
+    clearTimeout(this.#offlineTimer);
+    this.#offlineTimer = undefined;
+    this.isOffline.value = false;
   }
 }

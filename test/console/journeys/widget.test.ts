@@ -20,6 +20,8 @@ const storedTexts = async (person: string) => (await shops.hub.list(person)).ite
 const answer = (person: string, fields: object) =>
   shops.hub.append(person, { conversation, role: "assistant", ...fields });
 
+const call = (page: Page, method: string) => page.evaluate(`concordChat.push((chat) => chat.${method})`);
+
 async function opened(person: string): Promise<Page> {
   const page = await shops.tab(await openProfile(), "plain", person);
   await button(page, "Open the chat").click();
@@ -150,8 +152,15 @@ test("widget: it recovers from failures of the token route and the network, and 
     (response) => response.end('{"token":"wrong"}'),
     (response) => response.destroy(),
   ];
+  // A text that was written before any token has no known writer, so it does not survive a reload.
   shops.route.fail = failures[0];
   await button(page, "Open the chat").click();
+  await write(page, "zero");
+  await page.reload();
+  await sees(notice(page), "Please write it again.");
+  shops.route.fail = undefined;
+  await expect.poll(() => hurry(() => page.evaluate(() => Object.values(sessionStorage)))).toContain('"cy"');
+  shops.route.fail = failures[0];
   await write(page, "one");
   await field(page, "Message").fill("two");
   for (const fail of failures) {
@@ -159,8 +168,8 @@ test("widget: it recovers from failures of the token route and the network, and 
     await expect.poll(() => hurry(() => shops.route.calls)).toBeGreaterThan(1);
   }
   await sees(notice(page), "The chat is reconnecting.");
-  await page.reload();
   await sees(log(page), /one\s+Sending…/);
+  await page.reload();
   shops.route.fail = undefined;
   await expect.poll(() => hurry(() => storedTexts("cy"))).toEqual(["one"]);
 
@@ -186,9 +195,109 @@ test("widget: it recovers from failures of the token route and the network, and 
   await write(page, "three");
   await expect.poll(() => hurry(() => storedTexts("cy"))).toEqual(["three"]);
   await sees(notice(page), /^$/);
+});
 
-  await field(page, "Message").fill("My card number is");
-  shops.route.person = "dee";
-  await page.reload();
-  await expect.poll(() => field(page, "Message").inputValue()).toBe("");
+test("widget: nothing of a visitor reaches the next, with or without a sign-out, in any tab", async () => {
+  const profile = await openProfile();
+  const page = await shops.tab(profile, "plain", "fay");
+  await call(page, "open()");
+  await write(page, "I live at 1 Main Street");
+  await shops.answer("fay", { text: "Noted" });
+  const other = await shops.tab(profile, "plain", "fay");
+  await call(other, "open()");
+  await sees(log(other), "Main Street");
+  await field(page, "Message").fill("My card is");
+  await page
+    .locator("[type=file]")
+    .setInputFiles({ name: "card.txt", mimeType: "text/plain", buffer: Buffer.from("a") });
+  await call(page, "close()");
+  await call(page, "open()");
+  await expect.poll(() => field(page, "Message").inputValue()).toBe("My card is");
+
+  await call(page, "close()");
+  shops.route.person = "gus";
+  await call(page, "open()");
+  expect(await page.getByRole("dialog").ariaSnapshot()).not.toMatch(/Main|card/);
+  await write(page, "Cancel my order");
+  await sees(log(other), "Cancel my order");
+  for (const each of [page, other]) expect(await each.getByRole("dialog").ariaSnapshot()).not.toMatch(/Main|card/);
+  expect(await storedTexts("gus")).toEqual(["Cancel my order"]);
+
+  // The visitor changes while a message is being written.
+  await Promise.all([page.waitForResponse("**/token"), field(page, "Message").fill("Gus again")]);
+  shops.route.person = "fay";
+  await page.keyboard.press("Enter");
+  await sees(notice(page), "Please write it again.");
+  expect(await storedTexts("fay")).toEqual(["I live at 1 Main Street", "Noted"]);
+
+  await field(other, "Message").fill("Unsent");
+  await call(page, "signOut()");
+  for (const each of [page, other]) {
+    await field(each, "Open the chat").waitFor();
+    await expect.poll(() => each.evaluate(() => localStorage.length + sessionStorage.length)).toBe(0);
+  }
+});
+
+test("widget: a token route that recognizes nobody still gives a chat for one page load", async () => {
+  const page = await shops.tab(await openProfile(), "plain", "");
+  let count = 0;
+  shops.route.fail = async (response) =>
+    response.end(JSON.stringify(await shops.hub.createToken(`guest-${(count += 1)}`, { verbs: ["read", "post"] })));
+  await Promise.all([page.waitForEvent("websocket"), call(page, "open()")]);
+  for (const text of ["one", "two"]) {
+    await write(page, text);
+    await sees(page.locator(".complete").last(), text);
+  }
+  await sees(log(page), /one.*two/s);
+});
+
+test("widget: a page controls it, also before it has loaded, and supplies the token", async () => {
+  const profile = await openProfile();
+  const token = JSON.stringify(await shops.hub.createToken("hal", { verbs: ["read", "post"] }));
+  await profile.context.addInitScript(`window.concordChat = [(chat) => {
+    chat.setToken(async () => (${token}));
+    chat.move({ side: "left", offsetX: 8, offsetY: 100 });
+    chat.onUnread((count) => (document.title = count));
+  }]`);
+  const page = await shops.tab(profile, "plain", "nobody");
+  expect(await button(page, "Open the chat").boundingBox()).toMatchObject({ x: 8, y: 900 - 100 - 56 });
+  await call(page, "hide()");
+  await button(page, "Open the chat").waitFor({ state: "detached" });
+  await call(page, "open()");
+  await write(page, "Hello");
+  const { lease } = await shops.turnOf("hal");
+  await page.getByRole("img", { name: "Writing…" }).waitFor();
+  await call(page, "close()");
+  await shops.hub.reply("bot", { lease, text: "Hi" });
+  await expect.poll(() => page.title()).toBe("1");
+  await call(page, "show()");
+  await button(page, "Open the chat New messages: 1").waitFor();
+  await call(page, "signOut()");
+  expect([await page.title(), shops.route.calls]).toEqual(["0", 0]);
+});
+
+test("widget: it works beside dialogs and routers, and follows the page's language", async () => {
+  const page = await shops.tab(await openProfile(), "arabic", "ida");
+  await page.evaluate(() => {
+    document.documentElement.lang = "de_AT";
+    document.body = document.createElement("body");
+    const cart = document.body.appendChild(document.createElement("button"));
+    document.addEventListener("focusin", () => cart.focus());
+  });
+  await button(page, "Chat öffnen").click();
+  await page.keyboard.type("one");
+  const dialog = await page.evaluateHandle(() => {
+    const shadow = document.body.appendChild(document.createElement("div")).attachShadow({ mode: "open" });
+    const element = shadow.appendChild(document.createElement("dialog"));
+    element.showModal();
+    return element;
+  });
+  await field(page, "Nachricht").click();
+  await page.keyboard.type(" two");
+  await page.keyboard.press("Escape");
+  await button(page, "Chat öffnen").waitFor();
+  expect(await dialog.evaluate((element) => [element.open, element.close()])).toEqual([true, undefined]);
+  await button(page, "Chat öffnen").click();
+  await expect.poll(() => field(page, "Nachricht").inputValue()).toBe("one two");
+  expect(await page.locator("body > concord-chat").count()).toBe(1);
 });

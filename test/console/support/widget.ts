@@ -33,8 +33,7 @@ const SHOPS = {
     html: 'lang="ar" dir="rtl"',
     body: "<h1>متجر الواحة</h1><p>تمور وقهوة تصل إلى باب بيتك.</p>",
     css: "html { background: #f6efe2; color: #3b2f1e } main { margin: 12vh 8vw; font: 1.3rem serif }",
-    data: `data-accent="#0b6b53" data-text-title="خدمة العملاء" data-text-greeting="مرحبًا! كيف يمكننا مساعدتك؟"
-      data-text-message="اكتب رسالتك" data-text-interrupted="انقطعت هذه الإجابة ولم تكتمل."`,
+    data: 'data-accent="#0b6b53" data-language="auto" data-text-title="خدمة العملاء"',
   },
 };
 export type ShopName = keyof typeof SHOPS;
@@ -69,9 +68,18 @@ export async function startShops() {
   const origin = await urlOf(proxy);
   const hub = await connect({ url: server.url, token: server.token });
   await hub.putEndpoint("bot", { pull: true });
+  /** Leases the next turn of `person`, and skips those of others. */
+  async function turnOf(person: string) {
+    for (;;)
+      for (const turn of (await hub.next("bot", { quietMs: 0, limit: 1 })).items) {
+        if (turn.person === person) return turn;
+        await hub.confirm("bot", { leases: [turn.lease] });
+      }
+  }
   return {
     hub,
     route,
+    turnOf,
     /** Opens a shop's page, whose token route takes the visitor for `person`. */
     async tab({ context }: Profile, name: ShopName, person: string) {
       Object.assign(route, { person, calls: 0, fail: undefined });
@@ -81,12 +89,10 @@ export async function startShops() {
     },
     /** Answers the next turn of `person`, and returns that turn. */
     async answer(person: string, reply: { text: string; choices?: { id?: string; text: string; url?: string }[] }) {
-      for (;;)
-        for (const turn of (await hub.next("bot", { quietMs: 0 })).items) {
-          if (turn.person === person) await hub.reply("bot", { lease: turn.lease, format: "markdown", ...reply });
-          await hub.confirm("bot", { leases: [turn.lease] });
-          if (turn.person === person) return turn;
-        }
+      const turn = await turnOf(person);
+      await hub.reply("bot", { lease: turn.lease, format: "markdown", ...reply });
+      await hub.confirm("bot", { leases: [turn.lease] });
+      return turn;
     },
     async [Symbol.asyncDispose]() {
       await hub.close();
@@ -181,7 +187,7 @@ export async function tourWidget(profile: Profile, look: Visitor): Promise<void>
   await using shops = await startShops();
   for (const name of ["hostile", "arabic", "plain"] as const) {
     const page = await shops.tab(profile, name, name);
-    await button(page, "Open the chat").click();
+    await button(page, name === "arabic" ? "فتح المحادثة" : "Open the chat").click();
     await SCENES[name](shops, page, name);
     await visit(page, `widget-${name}`, async (...view) => {
       await page.locator(view[2].width < 480 ? "dialog:modal" : "dialog:not(:modal)").waitFor();

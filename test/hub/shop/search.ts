@@ -9,15 +9,18 @@ import { Shop } from "./shop.ts";
 import type { Deployment } from "./site.ts";
 import { STAFF_EVENTS } from "./staff-events.ts";
 import type { Events, Step } from "./step.ts";
+import { VISITOR_EVENTS } from "./visitor-events.ts";
 import { CHANNELS, HUMANS, Violation } from "./world.ts";
 
 const SHOP_EVENTS: Events = { ...CUSTOMER_EVENTS, ...SENDING_EVENTS, ...DATA_EVENTS, ...OPERATIONS_EVENTS };
-const EVENTS: Events = { ...SHOP_EVENTS, ...STAFF_EVENTS, ...AGENT_EVENTS, ...NOTE_EVENTS };
+const EVENTS: Events = { ...SHOP_EVENTS, ...STAFF_EVENTS, ...AGENT_EVENTS, ...NOTE_EVENTS, ...VISITOR_EVENTS };
 const STEPS = 36;
 const STAFF_STEPS = 12;
 const STAFF_CHANCE = 0.35;
 const NOTE_STEPS = 6;
 const NOTE_CHANCE = 0.5;
+const VISITOR_STEPS = 3;
+const VISITOR_CHANCE = 0.4;
 /** Channels give their events whole seconds, so this keeps the steps in order. */
 const STEP_MS = 10_000;
 const KILL_CHANCE = 0.04;
@@ -75,7 +78,7 @@ const ticketsOf = (events: readonly string[]): string[] =>
 
 /**
  * Returns the steps of a seed. Most seeds leave out many themes, humans and channels, so that the others meet often
- * (Groce and others, "Swarm Testing", 2012). The staff's steps are inserted last, so that a seed keeps its other steps
+ * (Groce and others, "Swarm Testing", 2012). The staff's and visitors' steps are inserted last, so that a seed keeps its other steps
  * for a release that has no staff.
  */
 export function stepsOf(seed: number): Step[] {
@@ -105,6 +108,8 @@ export function stepsOf(seed: number): Step[] {
   const notes = ticketsOf(Object.keys(NOTE_EVENTS));
   for (let left = random.chance(NOTE_CHANCE) ? NOTE_STEPS : 0; left > 0; left -= 1)
     steps.splice(random.below(steps.length + 1), 0, stepFrom(notes));
+  for (let left = random.chance(VISITOR_CHANCE) ? VISITOR_STEPS : 0; left > 0; left -= 1)
+    steps.splice(random.below(steps.length + 1), 0, stepFrom(Object.keys(VISITOR_EVENTS)));
   return steps;
 }
 

@@ -43,6 +43,9 @@ test("a private note is shown to nobody, and outlasts a restore but no erasure",
   return expectPromisesKept(events.map((event) => ({ event, human: "ann", channel: "sms", choice: 1 })));
 });
 
+test("visitors who share a browser get nothing of each other", () =>
+  expectPromisesKept(upTo(8).map((choice) => ({ event: "share a browser", human: "ann", channel: "web", choice }))));
+
 test("shrinking keeps only the steps that break the same rule", async () => {
   const steps = stepsOf(1);
   const [first, second, other] = [steps[3]!, steps[20]!, steps[30]!];

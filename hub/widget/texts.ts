@@ -1,0 +1,31 @@
+/** The English texts, by the names under which a page can replace them. `{}` stands for a value. */
+export const TEXTS = {
+  title: "Support",
+  greeting: "Hello! How can we help you?",
+  open: "Open the chat",
+  close: "Close the chat",
+  unread: "New messages: {}",
+  older: "Show older messages",
+  you: "You",
+  message: "Message",
+  send: "Send",
+  attach: "Attach files",
+  remove: "Remove {}",
+  file: "File",
+  location: "Show on a map",
+  writing: "Writing…",
+  interrupted: "This answer was interrupted and is incomplete.",
+  sending: "Sending…",
+  rejected: "This message could not be sent.",
+  retry: "Try again",
+  edit: "Edit",
+  offline: "The chat is reconnecting. You can keep writing, and we will send your messages when it is back.",
+  failed: "That could not be loaded. Please try again.",
+  discarded: "Your message was not sent, because we could not confirm who wrote it. Please write it again.",
+  "attach-again": "Your files were not sent. Please attach them again.",
+  "too-long": "Your message is too long. Please shorten it to {} characters.",
+  "too-large": "That file is too large. Please choose one below {} MB.",
+  "too-many": "You can send up to {} files at a time.",
+};
+
+export type TextName = keyof typeof TEXTS;
