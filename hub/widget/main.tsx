@@ -49,7 +49,8 @@ function mount(): void {
       root.style.setProperty("--top", this.scale === 1 ? `${this.offsetTop}px` : null);
       root.style.setProperty("--height", this.scale === 1 ? `${this.height}px` : null);
     });
-  keepInPage(host, root, () => session.isOpen.value && session.recheck());
+  // Without a snapshot, the check of the opening is still running.
+  keepInPage(host, root, () => session.isOpen.value && session.snapshot.value && session.recheck());
   startSession();
   render(<Widget />, root);
 }

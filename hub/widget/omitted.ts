@@ -1,3 +1,3 @@
-// The widget runs no bot, so the build substitutes this stub for `client/receive.ts`.
+// The widget runs no bot, sends on no channel and streams nothing, so the build substitutes these stubs for that code.
 
-export const [receive, currentLease]: undefined[] = [];
+export const [receive, currentLease, send, streamMessage]: undefined[] = [];

@@ -62,7 +62,6 @@ export class Session {
   readonly #passed = new Set<string>();
   #connection: AbortController | undefined;
   #isRunning = false;
-  #isChecking = false;
   #failures = 0;
   #retryTimer: ReturnType<typeof setTimeout> | undefined;
   #offlineTimer: ReturnType<typeof setTimeout> | undefined;
@@ -116,7 +115,7 @@ export class Session {
 
   /** Checks the visitor at a moment at which they may have changed. With `mustHide`, nothing is shown meanwhile. */
   recheck(mustHide = false): void {
-    if (!this.#isRunning || (this.#isChecking && !mustHide)) return;
+    if (!this.#isRunning) return;
     if (mustHide) this.#hide();
     this.#check();
   }
@@ -167,7 +166,7 @@ export class Session {
     this.#hide();
     this.#snapshot.value = undefined;
     this.unsent.dropHiddenFiles();
-    this.#isRunning = this.#isChecking = false;
+    this.#isRunning = false;
     this.#failures = 0;
     this.#visitor.forget();
     this.#disconnect();
@@ -183,12 +182,10 @@ export class Session {
   }
 
   #check(): void {
-    this.#isRunning = this.#isChecking = true;
+    this.#isRunning = true;
     if (this.chat.value === undefined) this.#setOnline(false);
     this.#visitor.check().catch((error: unknown) => {
-      if (error === FORGOTTEN) return;
-      this.#isChecking = false;
-      this.#retry("The chat has no token, and will try again:", error);
+      if (error !== FORGOTTEN) this.#retry("The chat has no token, and will try again:", error);
     });
   }
 
@@ -202,12 +199,10 @@ export class Session {
   #onCheck(check: Check): void {
     const { number, person } = check;
     const before = this.#person.value;
-    if (person !== before) {
-      if (before !== "") this.#forgetBefore(number);
-      this.#person.value = person;
-      this.#page.tell(person);
-    }
-    this.#isChecking = false;
+    if (check.isMixed === true) this.#forgetBefore(number + 1);
+    else if (person !== before && before !== "") this.#forgetBefore(number);
+    this.#person.value = person;
+    if (person !== before) this.#page.tell(person);
     this.#checked.value = number;
     if (number >= this.#hiddenUntil.value) this.unsent.showDraft();
     this.#checkedUnread.value = this.#unreadTimes.value.length;
@@ -268,6 +263,7 @@ export class Session {
   #onSnapshot(chat: Chat, state: ChatSnapshot): void {
     if (state.connection !== "connected") this.#setOnline(false);
     if (state.connection !== "connected" && this.chat.value !== chat) return;
+    const unreadBefore = this.#unreadTimes.value.length;
     const wasConnected = this.chat.value === chat && this.#snapshot.value?.connection === "connected";
     batch(() => {
       if (this.chat.value !== chat) this.loadedAt.value = Math.max(0, ...state.messages.map(({ changed }) => changed));
@@ -278,7 +274,7 @@ export class Session {
       this.#seen.value = hasChat ? this.#seen.value || "0" : "";
     });
     if (state.connection === "connected" && !wasConnected) this.#onConnected(chat);
-    if (this.#unreadTimes.value.length > this.#checkedUnread.value) this.recheck();
+    if (this.#unreadTimes.value.length > unreadBefore) this.recheck();
   }
 
   #onConnected(chat: Chat): void {

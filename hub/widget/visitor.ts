@@ -11,6 +11,8 @@ export interface Check {
   readonly number: number;
   readonly person: string;
   readonly issued: IssuedToken;
+  /** The visitor has changed during the check, so it does not tell who wrote at its start. */
+  readonly isMixed?: boolean;
 }
 
 /** Reads a token's person without asking the hub, which may be down. The hub verifies the token when it is used. */
@@ -92,11 +94,11 @@ export class Visitor {
   async #identify(ask: () => Promise<Check>): Promise<Check> {
     const last = this.#last;
     const first = await ask();
-    const second = last === undefined || first.person === last.person ? first : await ask();
+    const second = last === undefined || first.person === last.person ? first : await ask().catch(() => first);
     const isUnrecognized = second.person !== first.person;
-    if (isUnrecognized && this.#isUnrecognized && last !== undefined) return { ...last, number: first.number };
-    if (isUnrecognized && (await ask()).person === second.person) throw new Error("The visitor changed during a check");
-    this.#isUnrecognized = isUnrecognized;
-    return second;
+    if (isUnrecognized && this.#isUnrecognized && last !== undefined) return { ...last, number: first.number, isMixed: false };
+    const isMixed = isUnrecognized && (await ask().catch(() => second)).person === second.person;
+    this.#isUnrecognized = isUnrecognized && !isMixed;
+    return { ...second, isMixed };
   }
 }

@@ -12,9 +12,13 @@ const SOURCE = fileURLToPath(new URL("../../hub/widget", import.meta.url));
 const BROWSERS = ["chrome111", "edge111", "firefox119", "safari16.4"];
 
 /** Replaces the parts of markdown-it that `hub/message-text` does not need. The hub's console uses this too. */
-export const MARKDOWN_ALIASES = ["entities", "mdurl", "punycode.js"].map((find) => ({
+export const MARKDOWN_ALIASES = ["entities", "mdurl", "punycode.js", "uc.micro"].map((find) => ({
   find,
   replacement: join(SOURCE, "../message-text/omitted.ts"),
+}));
+const CLIENT_ALIASES = ["./receive.ts", "./send.ts", "./stream.ts"].map((find) => ({
+  find,
+  replacement: join(SOURCE, "omitted.ts"),
 }));
 
 /** Adds `widget.js` and its compressed copy to a folder, and returns the modules in it. */
@@ -25,7 +29,7 @@ export async function buildWidget(folder: string): Promise<string[]> {
     mode: "production",
     logLevel: "warn",
     oxc: { jsx: { development: false } },
-    resolve: { alias: [...MARKDOWN_ALIASES, { find: "./receive.ts", replacement: join(SOURCE, "omitted.ts") }] },
+    resolve: { alias: [...MARKDOWN_ALIASES, ...CLIENT_ALIASES] },
     build: {
       write: false,
       target: BROWSERS,

@@ -107,7 +107,7 @@ test("widget: hostile text stays text, and limits are sentences", async () => {
   const markup = '<img src=x onerror="alert(1)"><script>alert(2)</script>';
   await write(page, `${markup} **mine**`);
   await shops.answer("bob", {
-    text: `${markup}\n\n[a](javascript:alert(3)) [b](data:text/html,x) [c](ftp://x) ![chart](https://other.example/?q=secret) https://shop.example/a\n\n1. **重要：**请注意 ${"W".repeat(300)}`,
+    text: `${markup}\n\n[a](javascript:alert(3)) [b](data:text/html,x) [c](ftp://x) ![chart](https://other.example/?q=secret) https://shop.example/товары/a_(b)-c。\n\n1. **重要：**请注意 ${"W".repeat(300)}`,
     choices: [{ text: markup, url: "javascript:alert(4)" }],
   });
   await write(page, "Repeat this");
@@ -120,7 +120,7 @@ test("widget: hostile text stays text, and limits are sentences", async () => {
   expect(await log(page).locator("img, script").count()).toBe(0);
   expect(await log(page).locator("ol[start='1'] strong").allTextContents()).toEqual(["重要："]);
   const links = await page.getByRole("link").evaluateAll((all) => all.map((each) => each.getAttribute("href")));
-  expect(links).toEqual(["https://other.example/?q=secret", "https://shop.example/a"]);
+  expect(links).toEqual(["https://other.example/?q=secret", "https://shop.example/товары/a_(b)-c"]);
   expect(await log(page).evaluate((element) => element.scrollWidth - element.clientWidth)).toBe(0);
 
   await write(page, "x".repeat(4001));

@@ -29,7 +29,8 @@ class Browser {
   readonly tabs: Tab[];
   readonly #shop: Shop;
   readonly #storage = new Map<string, string>();
-  #requests = 0;
+  /** The human of each running request for a token. */
+  readonly requests: Human[] = [];
 
   constructor(shop: Shop, human: Human) {
     this.#shop = shop;
@@ -62,11 +63,11 @@ class Browser {
   async #token(tab: Tab): Promise<PersonToken> {
     const { human } = this;
     if (this.isRouteDown) throw new Error("The token route is down");
-    this.#requests += 1;
+    this.requests.push(human);
     const { body } = await this.#shop.site.call<PersonToken>(`POST ${pathOf(`web:${human}`)}/tokens`, {
       verbs: ["read", "post"],
     });
-    this.#requests -= 1;
+    this.requests.splice(this.requests.indexOf(human), 1);
     tab.known = human;
     return body;
   }
@@ -88,7 +89,7 @@ class Browser {
     for (const endMs = performance.now() + this.#shop.waitMs; ; await sleep(2)) {
       await nextTurn();
       this.check();
-      if (this.#requests === 0 && (this.isRouteDown || !this.tabs.some(isBusy))) return;
+      if (this.requests.length === 0 && (this.isRouteDown || !this.tabs.some(isBusy))) return;
       if (performance.now() > endMs) throw new Violation("delivery", "the widget does not connect or send", this.human);
     }
   }
@@ -112,6 +113,8 @@ const shareBrowser: Event = async (shop, step) => {
   function write(tab: Tab): Note {
     const [{ session }, note] = [tab, newNote()];
     if (!session.isOpen.value) open(tab);
+    // The widget checks when the focus enters it.
+    else if (tab.viewer !== browser.human) session.recheck();
     tab.hasUnknownWriter ||= browser.isRouteDown && tab.known !== browser.human;
     const files = random.chance(0.2) ? [new File(["a"], newNote().mark)] : [];
     session.write(`${session.unsent.draft.value} ${note.mark}`, [...session.unsent.files.value, ...files]);
@@ -119,6 +122,9 @@ const shareBrowser: Event = async (shop, step) => {
   }
 
   async function changeVisitor(tab: Tab, signsOut: boolean): Promise<void> {
+    // A visit takes longer than a request for a token, although the visitor may leave during one.
+    while (browser.requests.some((human) => human !== browser.human)) await sleep(1);
+    await nextTurn();
     browser.human = humans.find((each) => each !== browser.human)!;
     // Whoever returns finds the screen as the other has left it.
     for (const each of browser.tabs) each.viewer = humans.find((other) => other !== browser.human)!;
