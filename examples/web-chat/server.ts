@@ -20,7 +20,7 @@ function personOf(request: IncomingMessage, response: ServerResponse): string {
   // Add `Secure` when the page is served over HTTPS.
   response.setHeader("Set-Cookie", `visitor=${secret}; Path=/; Max-Age=2592000; HttpOnly; SameSite=Lax`);
   // Staff and tokens show the name, so it must not reveal the cookie.
-  return `visitor-${createHash("sha256").update(secret).digest("hex").slice(0, 32)}`;
+  return `web:${createHash("sha256").update(secret).digest("hex").slice(0, 32)}`;
 }
 
 async function serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
