@@ -10,6 +10,7 @@ test("the manual lists every text", () => {
 });
 
 test.each(Object.entries(TRANSLATIONS))("the texts in %s have the same placeholders", (_, texts) => {
-  const withValue = (all: object) => Object.entries(all).flatMap(([name, text]) => (/{}/.test(String(text)) ? name : []));
+  const withValue = (all: object) =>
+    Object.entries(all).flatMap(([name, text]) => (/{}/.test(String(text)) ? name : []));
   expect(withValue(texts)).toEqual(withValue(TEXTS));
 });

@@ -96,7 +96,8 @@ export class Visitor {
     const first = await ask();
     const second = last === undefined || first.person === last.person ? first : await ask().catch(() => first);
     const isUnrecognized = second.person !== first.person;
-    if (isUnrecognized && this.#isUnrecognized && last !== undefined) return { ...last, number: first.number, isMixed: false };
+    if (isUnrecognized && this.#isUnrecognized && last !== undefined)
+      return { ...last, number: first.number, isMixed: false };
     const isMixed = isUnrecognized && (await ask().catch(() => second)).person === second.person;
     this.#isUnrecognized = isUnrecognized && !isMixed;
     return { ...second, isMixed };

@@ -78,8 +78,8 @@ const ticketsOf = (events: readonly string[]): string[] =>
 
 /**
  * Returns the steps of a seed. Most seeds leave out many themes, humans and channels, so that the others meet often
- * (Groce and others, "Swarm Testing", 2012). The staff's and visitors' steps are inserted last, so that a seed keeps its other steps
- * for a release that has no staff.
+ * (Groce and others, "Swarm Testing", 2012). The staff's and visitors' steps are inserted last, so that a seed keeps its
+ * other steps for a release that has no staff.
  */
 export function stepsOf(seed: number): Step[] {
   const random = new Prng(`shop ${seed}`);

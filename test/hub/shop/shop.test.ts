@@ -44,7 +44,9 @@ test("a private note is shown to nobody, and outlasts a restore but no erasure",
 });
 
 test("visitors who share a browser get nothing of each other", () =>
-  expectPromisesKept(upTo(sized(3, 40)).map((choice) => ({ event: "share a browser", human: "ann", channel: "web", choice }))));
+  expectPromisesKept(
+    upTo(sized(3, 40)).map((choice) => ({ event: "share a browser", human: "ann", channel: "web", choice })),
+  ));
 
 test("shrinking keeps only the steps that break the same rule", async () => {
   const steps = stepsOf(1);
