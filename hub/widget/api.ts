@@ -46,6 +46,6 @@ export function installApi(): boolean {
   const queued = page.concordChat ?? [];
   if (!Array.isArray(queued) && "push" in queued) return false;
   page.concordChat = { push: (...commands) => commands.forEach((command) => guarded(() => command(API))) };
-  if (Array.isArray(queued)) page.concordChat.push(...queued);
+  if (Array.isArray(queued)) page.concordChat.push(...(queued as Command[]));
   return true;
 }

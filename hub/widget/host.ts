@@ -19,7 +19,7 @@ export function keepInPage(host: HTMLElement, root: HTMLElement, onEnter: () => 
     // Libraries set these on every sibling of their dialog.
     for (const name of ["inert", "aria-hidden"]) host.removeAttribute(name);
     // Everything outside a modal dialog is inert. React cannot hydrate a document with another child of `html`.
-    const parent = [...modals].at(-1) ?? (document.body as HTMLElement | null);
+    const parent = [...modals].at(-1) ?? document.querySelector("body");
     if (parent === null || host.parentNode === parent) return;
     parent.append(host);
     // In the top layer, no transform or stacking order of the page can move or cover the widget.
@@ -37,7 +37,8 @@ export function keepInPage(host: HTMLElement, root: HTMLElement, onEnter: () => 
     if (isInside && event.type === "focusin") onEnter();
     const leavesDialog = event.relatedTarget === host && (event.target as Element).closest("[role$=dialog]") !== null;
     // A focus trap, such as Bootstrap's, would take the focus back.
-    if (isInside || (event.type === "focusout" && leavesDialog)) return event.stopPropagation();
+    if (isInside || (event.type === "focusout" && leavesDialog)) event.stopPropagation();
+    if (isInside) return;
     // Only the focus reveals a dialog in the shadow tree of a web component.
     const dialog = path.find((each): each is Element => each instanceof HTMLDialogElement && each.matches(":modal"));
     if (dialog === undefined || modals.has(dialog)) return;

@@ -146,19 +146,14 @@ export class Session {
 
   /** Forgets the visitor in every tab. */
   signOut(): void {
-    this.hear("");
+    this.#reset();
     this.#page.tell("");
   }
 
   /** Takes what another tab has passed to `tell`. */
   hear(person: string): void {
-    if (person !== "") return person === this.#person.value ? undefined : this.recheck(true);
-    batch(() => {
-      this.stop();
-      this.#forgetBefore(Infinity);
-      this.#person.value = this.#seen.value = "";
-      this.isOpen.value = false;
-    });
+    if (person === "") this.#reset();
+    else if (person !== this.#person.value) this.recheck(true);
   }
 
   /** Ends all requests and hides everything, because the visitor is leaving. */
@@ -172,6 +167,15 @@ export class Session {
     this.#disconnect();
     clearTimeout(this.#retryTimer);
     this.#setOnline(true);
+  }
+
+  #reset(): void {
+    batch(() => {
+      this.stop();
+      this.#forgetBefore(Infinity);
+      this.#person.value = this.#seen.value = "";
+      this.isOpen.value = false;
+    });
   }
 
   #hide(): void {
@@ -237,7 +241,6 @@ export class Session {
       signal.throwIfAborted();
       return issued;
     };
-    let hub: Hub | undefined;
     const end = (cause: unknown): void => {
       if (signal.aborted) return;
       this.#disconnect();
@@ -245,9 +248,9 @@ export class Session {
     };
     try {
       this.#setOnline(false);
-      signal.addEventListener("abort", () => void hub?.close());
-      hub = await this.#page.connect(token);
-      if (signal.aborted) return await hub.close();
+      const hub = await this.#page.connect(token);
+      if (signal.aborted) return void hub.close();
+      signal.addEventListener("abort", () => void hub.close());
       const chat = hub.chat(this.#page.conversation, { typing: true });
       signal.addEventListener("abort", chat.close);
       chat.subscribe(() => {

@@ -41,6 +41,10 @@ function keepFocus({ target, currentTarget }: Event & { currentTarget: Element }
   setTimeout(() => (target as Node).isConnected || next?.focus());
 }
 
+function markAsSeen(): void {
+  if (isVisible.value) session.markAsSeen();
+}
+
 function closeOnEscape(event: KeyboardEvent): void {
   if (event.key !== "Escape" || isComposing(event)) return;
   // The key would also close a modal dialog of the page.
@@ -54,7 +58,7 @@ function Log(): VNode {
   // The log is laid out from its end, so it follows a growing answer unless the visitor has scrolled up.
   useLayoutEffect(() => log.current?.scrollTo(0, 0), [all.findLast(({ role }) => role === "user")?.id]);
   // `useSignalEffect` would wait for the next frame, by which the visitor may have closed the chat.
-  useLayoutEffect(() => effect(() => void (isVisible.value && session.markAsSeen())), []);
+  useLayoutEffect(() => effect(markAsSeen), []);
   const loadOlder = (): void => void chat.value?.loadOlder().catch(reportFailure);
   return (
     <div ref={log} class="log" role="log" aria-label={say("title")} aria-relevant="additions" tabIndex={0}>
@@ -80,7 +84,8 @@ export function Widget(): VNode | null {
     const dialog = panel.current;
     const movesFocus = wasToggled;
     wasToggled = false;
-    if (dialog === null) return void (movesFocus && (opener ?? launcher.current)?.focus());
+    if (dialog === null && movesFocus) (opener ?? launcher.current)?.focus();
+    if (dialog === null) return;
     dialog.close();
     // On a phone, the chat covers the page, and no keyboard comes up before the visitor asks for it.
     if (isPhone.value) dialog.showModal();

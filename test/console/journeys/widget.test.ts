@@ -159,7 +159,7 @@ test("widget: it recovers from failures of the token route and the network, and 
   await page.reload();
   await sees(notice(page), "Please write it again.");
   shops.route.fail = undefined;
-  await expect.poll(() => hurry(() => page.evaluate(() => Object.values(sessionStorage)))).toContain('"cy"');
+  await expect.poll(() => hurry(() => page.evaluate(() => Object.values(sessionStorage).join()))).toContain('"cy"');
   shops.route.fail = failures[0];
   await write(page, "one");
   await field(page, "Message").fill("two");
@@ -296,7 +296,8 @@ test("widget: it works beside dialogs and routers, and follows the page's langua
   await page.keyboard.type(" two");
   await page.keyboard.press("Escape");
   await button(page, "Chat öffnen").waitFor();
-  expect(await dialog.evaluate((element) => [element.open, element.close()])).toEqual([true, undefined]);
+  expect(await dialog.evaluate((element) => element.open)).toBe(true);
+  await dialog.evaluate((element) => element.close());
   await button(page, "Chat öffnen").click();
   await expect.poll(() => field(page, "Nachricht").inputValue()).toBe("one two");
   expect(await page.locator("body > concord-chat").count()).toBe(1);

@@ -86,11 +86,12 @@ class Browser {
   async settle(): Promise<void> {
     const isBusy = ({ session: { isOpen, chat, unsent } }: Tab) =>
       isOpen.value && (chat.value === undefined || unsent.outbox.value.length > 0);
-    for (const endMs = performance.now() + this.#shop.waitMs; ; await sleep(2)) {
+    for (const endMs = performance.now() + this.#shop.waitMs; ;) {
       await nextTurn();
       this.check();
       if (this.requests.length === 0 && (this.isRouteDown || !this.tabs.some(isBusy))) return;
       if (performance.now() > endMs) throw new Violation("delivery", "the widget does not connect or send", this.human);
+      await sleep(2);
     }
   }
 }
@@ -145,7 +146,10 @@ const shareBrowser: Event = async (shop, step) => {
     closes: ({ session }) => (session.isOpen.value = false),
     reloads: (tab) => browser.load(tab),
     drafts: write,
-    sends: (tab) => [write(tab), tab.session.send()],
+    sends(tab) {
+      write(tab);
+      tab.session.send();
+    },
     async "waits for a send"(tab) {
       if (browser.isRouteDown) return;
       if (tab.viewer !== browser.human) open(tab);
@@ -153,7 +157,6 @@ const shareBrowser: Event = async (shop, step) => {
       const note = write(tab);
       tab.session.send();
       await browser.settle();
-      // Only a reload takes a message back, and none has happened.
       note.state = "stored";
     },
     leaves: (tab) => changeVisitor(tab, false),
