@@ -1,6 +1,5 @@
 import { type Static, type TSchema, Type } from "typebox";
-import { MISSING, PARTIAL } from "./partial-schema.ts";
-import { CLOSED, count, name, optional, text } from "./schema-fields.ts";
+import { CLOSED, count, MISSING, name, optional, PARTIAL, text } from "./schema-fields.ts";
 
 // The JSON schemas of SQL queries, of searches in messages, and of their results.
 
