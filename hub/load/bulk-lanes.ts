@@ -35,7 +35,10 @@ export class BulkLane {
     setImmediate(() => {
       const nowMs = performance.now();
       const isStarved = longIterations + 1 >= STARVED.iterations || nowMs - stepMs >= STARVED.ms;
-      if (nowMs - startMs > SHORT_ITERATION_MS && !isStarved) return BulkLane.#pace(longIterations + 1, stepMs);
+      if (nowMs - startMs > SHORT_ITERATION_MS && !isStarved) {
+        BulkLane.#pace(longIterations + 1, stepMs);
+        return;
+      }
       for (const lane of ACTIVE) {
         for (const resume of lane.#waiting.splice(0, lane.#perStep)) resume();
         if (lane.#waiting.length === 0) ACTIVE.delete(lane);

@@ -285,7 +285,9 @@ function isBystander(person: Person): boolean {
   if (pressure >= BYSTANDER.pressureMax || retainingPeople > BYSTANDER.peopleMax) return false;
   const state = `${journalBytes} ${retainingPeople}`;
   let largest = LARGEST_TAILS.get(partition);
-  if (largest?.state !== state)
-    LARGEST_TAILS.set(partition, (largest = { state, bytes: Math.max(...partition.retaining.map(bytesOf)) }));
+  if (largest?.state !== state) {
+    largest = { state, bytes: Math.max(...Array.from(partition.retaining, bytesOf)) };
+    LARGEST_TAILS.set(partition, largest);
+  }
   return largest.bytes > journalBytes / 4 && bytesOf(person) < journalBytes / 64;
 }

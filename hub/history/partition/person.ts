@@ -111,7 +111,7 @@ export class Person {
     }
     const isPlain = (row: Row): boolean => isLive(row) && !row.json.includes('"edited":') && !mayMention(row);
     return (
-      hasBulk && !this.hasLeftovers && this.key?.profile === this.key?.savedProfile && rows.values().every(isPlain)
+      hasBulk && !this.hasLeftovers && this.key?.profile === this.key?.savedProfile && [...rows.values()].every(isPlain)
     );
   }
 

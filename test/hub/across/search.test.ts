@@ -71,7 +71,7 @@ test("a search returns each person's newest matches, and names a person whose fi
     for (const file of "ab") {
       await rig.engine.append(
         name,
-        [1, 2, 3].map((at) => ({ id: file + at, text: "lamp" })),
+        [1, 2, 3].map((at) => ({ id: `${file}${at}`, text: "lamp" })),
       );
       await rig.engine.flush();
     }
