@@ -1,4 +1,5 @@
 import type { Engine } from "../../history/internal.ts";
+import { fitted } from "../../load/memory.ts";
 import type { Queue } from "./queue.ts";
 import type { Queues } from "./queues.ts";
 import type { Shelf } from "./shelves.ts";
@@ -91,6 +92,8 @@ export class Capacity {
    */
   hasRoom(queue: Queue, { campaign }: Shelf, waitingMax: number): boolean {
     if (!this.#isMeasured && bytesOf(queue) > LEAST_BYTES / 2 - ROW_BYTES) return false;
+    // With little memory, more of a campaign waits on its shelves, because its recipients need memory too.
+    if (campaign !== undefined && queue.size * TASK_MEMORY_BYTES >= fitted(this.#memoryBytes) / 4) return false;
     const limit = this.#engine.hubs.shareOf(waitingMax);
     return Math.max(queue.size / limit, 2 * this.#sizeOf(queue)) < (campaign === undefined ? 0.75 : 0.5);
   }
