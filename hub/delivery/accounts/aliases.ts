@@ -4,6 +4,7 @@ import { op, when } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { writeAsOwner } from "../../cluster/ownership.ts";
 import { decrypt, encrypt, type Engine, type ForPerson, type PersonKey } from "../../history/internal.ts";
+import { fitted } from "../../load/memory.ts";
 
 /**
  * The time span in which an address belonged to a person. A bound is absent if no other holder is known on that side.
@@ -37,7 +38,7 @@ export interface Alias {
   readonly isShared?: true | undefined;
 }
 
-const CACHED_ADDRESSES = 50_000;
+const CACHED_ADDRESSES = fitted(50_000);
 const PAGE_ROWS = 1000;
 
 const entriesOf = ({ pseudonym, personId, afterMs, untilMs, others = [] }: Row): Entry[] => [

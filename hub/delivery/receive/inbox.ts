@@ -183,7 +183,12 @@ export class Inbox {
       const count = independentIn(slice);
       const routed = await Promise.all(slice.slice(0, count).map((event) => this.#route(account, event)));
       const byPerson = [...Map.groupBy(routed, ({ person }) => person)];
-      await Promise.all(byPerson.map(([person, group]) => this.#applyFor(account, person, group, sends)));
+      const applied = byPerson.map(async ([person, group], index) => {
+        // The people's writes share their transactions, but must not all start in one step.
+        if (index > 0) await personSlice(account.name, "gathered");
+        await this.#applyFor(account, person, group, sends);
+      });
+      await Promise.all(applied);
       at += count;
     }
   }
