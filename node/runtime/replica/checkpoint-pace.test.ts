@@ -7,6 +7,7 @@ const MIB = 1 << 20;
 function pausesOf(slices: number, isHeavy: boolean, isAhead: (doneBytes: number, pauses: number) => boolean): number[] {
   let pauses = 0;
   const environment = {
+    now: () => 0,
     defer: (next: () => void) => next(),
     timer: (_: number, next: () => void) => {
       pauses += 1;
@@ -49,8 +50,24 @@ test.each([
 ])("at the level %f of writes and %f of reads, a pause takes %i ms", (level, readLevel, pauseMs) => {
   const timer = vi.fn(() => () => undefined);
   paced(
-    { defer: vi.fn(), timer },
+    { defer: vi.fn(), timer, now: () => 0 },
     { isBursting: false, level },
+    () => true,
+    () => readLevel,
+  )(2 * MIB, vi.fn());
+  expect(timer).toHaveBeenCalledExactlyOnceWith(pauseMs, expect.any(Function));
+});
+
+test.each([
+  [0, 10, 10],
+  [1, 10, 200],
+  [1, 1_000, 260],
+])("at the level %f of reads, a step of %i ms is followed by a pause of %i ms", (readLevel, workMs, pauseMs) => {
+  const timer = vi.fn(() => () => undefined);
+  const now = vi.fn(() => workMs).mockReturnValueOnce(0);
+  paced(
+    { defer: vi.fn(), timer, now },
+    { isBursting: false, level: 0 },
     () => true,
     () => readLevel,
   )(2 * MIB, vi.fn());

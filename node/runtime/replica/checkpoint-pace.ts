@@ -8,6 +8,8 @@ const STEP_BYTES = 256 << 10;
 const PAUSE_MS = 10;
 /** The pause grows with the load, up to 1,000 entries or reads a second, where it allows 4 MB a second. */
 const BUSY = { level: 0.1, addedPauseMs: 50 } as const;
+/** Many reads leave a checkpoint only a twentieth of the time, so it also gives way on a slow machine. */
+const READS = { pausePerWork: 19, pauseMsMax: 250 } as const;
 /** A small checkpoint ends before the first pause. */
 const UNPACED_BYTES = 2 << 20;
 
@@ -18,13 +20,14 @@ const UNPACED_BYTES = 2 << 20;
  * @param readLevel - see `ReadLoad`
  */
 export function paced(
-  environment: Pick<Environment, "defer" | "timer">,
+  environment: Pick<Environment, "defer" | "timer" | "now">,
   load: Pick<WriteLoad, "isBursting" | "level">,
   isAhead: (doneBytes: number) => boolean,
   readLevel: () => number,
 ): Pace {
   let doneBytes = 0;
   let pauseAt = UNPACED_BYTES;
+  let resumedAt = environment.now();
   return (bytes, next) => {
     doneBytes += bytes;
     if (doneBytes < pauseAt || !isAhead(doneBytes)) {
@@ -34,10 +37,19 @@ export function paced(
     pauseAt = doneBytes + STEP_BYTES;
     const resume = (): void => {
       if (load.isBursting && isAhead(doneBytes)) environment.timer(PAUSE_MS, resume);
-      else next();
+      else {
+        resumedAt = environment.now();
+        next();
+      }
     };
     // Under heavy load the log sets the pace, which needs frequent checks.
-    const busyShare = load.isBursting ? 0 : Math.min(1, load.level / BUSY.level + readLevel());
-    environment.timer(PAUSE_MS + Math.round(busyShare * BUSY.addedPauseMs), resume);
+    const addedMs = load.isBursting ? 0 : addedPauseMs(load.level, readLevel(), environment.now() - resumedAt);
+    environment.timer(PAUSE_MS + Math.round(addedMs), resume);
   };
+}
+
+/** @param workMs - the duration of the work since the last pause */
+function addedPauseMs(writeLevel: number, readLevel: number, workMs: number): number {
+  const forLoad = Math.min(1, writeLevel / BUSY.level + readLevel) * BUSY.addedPauseMs;
+  return Math.max(forLoad, readLevel * Math.min(READS.pauseMsMax, READS.pausePerWork * workMs));
 }
