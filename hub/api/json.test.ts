@@ -84,6 +84,13 @@ test("reads a large body like JSON.parse, in steps, wherever it is divided", () 
   expect(() => read(`${large}1 2]`)).toThrow(`at position ${large.length + 2}.`);
 });
 
+test("reads a large body with few tokens in steps too", () => {
+  const value = { messages: Array.from({ length: 16 }, (_, at) => ({ text: `${at}é`.repeat(100_000), at })) };
+  const text = JSON.stringify(value);
+  expect(JSON.stringify(read(text)) === text).toBe(true);
+  expect([...readJson(Buffer.from(text))].length).toBeGreaterThan(5);
+});
+
 test("limits the fields of an object and the nesting of a message, in a batch too", () => {
   const fields = (count: number) => `{${Array.from({ length: count }, (_, at) => `"k${at}":0`).join()}}`;
   expect(Object.keys(read(fields(65_536)) as object)).toHaveLength(65_536);

@@ -15,6 +15,8 @@ const EXACT_LENGTH = 15;
 const BATCH_LEVELS = 2;
 /** Parsing this many tokens takes a few milliseconds. */
 const PIECE_TOKENS = 8 * STEP_TOKENS;
+/** So does decoding or parsing a text of this length, however few tokens it has. */
+const PIECE_LENGTH = 512 * 1024;
 const NUMBER = /-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 const TOKEN = /["{}[\]\d-]/g;
 const STRUCTURE = /["{}[\]]/g;
@@ -31,6 +33,7 @@ export function decodeUtf8(bytes: Uint8Array, what: string): string {
 /** Parses a request body. Unlike `JSON.parse`, it rejects a repeated field and a number that would be rounded. */
 export function* readJson(body: Uint8Array): Steps<unknown> {
   const text = decodeUtf8(body, "The body");
+  if (text.length > PIECE_LENGTH) yield;
   const { levels, cuts } = yield* scan(text);
   const value = cuts.length === 0 ? parse(text) : yield* parseInPieces(text, cuts);
   if (levels > LIMITS.jsonDepth && !isBatch(value)) throw tooDeep();
@@ -75,7 +78,7 @@ function* scan(text: string): Steps<{ readonly levels: number; readonly cuts: re
       if (number.length > EXACT_LENGTH || /e/i.test(number)) checkExact(number);
     }
     // A value has just ended.
-    if (tokens < cutTokens || open.length === 0) continue;
+    if ((tokens < cutTokens && at - (cuts.at(-1)?.at ?? 0) < PIECE_LENGTH) || open.length === 0) continue;
     cuts.push({ at, path: path.slice(0, open.length) });
     cutTokens = tokens + PIECE_TOKENS;
   }
