@@ -37,6 +37,10 @@ test("work waits for a short iteration", async () => {
 
 test("a hub that is always busy still makes progress", async () => {
   const lane = new BulkLane(1);
-  const iterations = await startsIn([3, 3, 3, 3, 3, 3, 3, 3, 25, 25, 50], { a: lane, b: lane, c: lane });
-  expect(iterations.join()).toBe(",,,,,,,a,,b,c");
+  const iterations = await startsIn([3, 3, 3, 3, 3, 3, 3, 3, 15, 15, 15, 15, 99, 99, 99], {
+    a: lane,
+    b: lane,
+    c: lane,
+  });
+  expect(iterations.join()).toBe(",,,,,,,a,,,,b,,,c");
 });

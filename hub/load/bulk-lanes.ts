@@ -6,8 +6,10 @@ import { setImmediate } from "node:timers";
 // the channel's response and its receipts. So more work starts only after a short iteration shows that those are done.
 
 const SHORT_ITERATION_MS = 2;
-/** A hub that is busy with other work still takes a step after this many long iterations, or after this time. */
-const STARVED = { iterations: 8, ms: 50 } as const;
+/** A hub that is always busy still takes a step after this many long iterations. */
+const STARVED_ITERATIONS = 8;
+/** Fewer suffice after this time. One would not do, because a slow machine needs that long for the last step's work. */
+const STARVED_EARLY = { iterations: 3, ms: 50 } as const;
 
 const ACTIVE = new Set<BulkLane>();
 let isPacing = false;
@@ -34,7 +36,8 @@ export class BulkLane {
     const startMs = performance.now();
     setImmediate(() => {
       const nowMs = performance.now();
-      const isStarved = longIterations + 1 >= STARVED.iterations || nowMs - stepMs >= STARVED.ms;
+      const isStarved =
+        longIterations + 1 >= (nowMs - stepMs >= STARVED_EARLY.ms ? STARVED_EARLY.iterations : STARVED_ITERATIONS);
       if (nowMs - startMs > SHORT_ITERATION_MS && !isStarved) {
         BulkLane.#pace(longIterations + 1, stepMs);
         return;
