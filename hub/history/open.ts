@@ -120,6 +120,7 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
     restores,
     journalPrefix,
     isFenced: isShared || options.openKafka !== undefined,
+    indexesFiles: options.openKafka !== undefined && history.startsWith("s3://"),
     feeds: new Map(),
     formats: new FileFormats(identity, { ...starting, lock: isShared ? () => lockOf(store, prefix, true) : undefined }),
     files: new ParquetFiles(folder),

@@ -1,5 +1,8 @@
 import { targetOfPartial } from "../../../common/objects/file-location.ts";
+import { ignore } from "../../../common/concurrency.ts";
+import type { Row } from "../model/row.ts";
 import { observed, type Tally } from "../model/telemetry.ts";
+import { idsIn, indexOf } from "../parquet/file-index.ts";
 import { isDamaged } from "../parquet/files.ts";
 import {
   fileAt,
@@ -14,7 +17,7 @@ import {
 } from "../parquet/layout.ts";
 import type { Groups } from "../partition/groups.ts";
 import type { Person } from "../partition/person.ts";
-import { summaryOf } from "../partition/reads.ts";
+import { damagedFilesOf, summaryOf } from "../partition/reads.ts";
 import { removeReleased } from "../partition/writes.ts";
 import { adopt, replace } from "./replace.ts";
 
@@ -31,6 +34,7 @@ export async function flush(groups: Groups, person: Person): Promise<void> {
   await person.partition.changeFiles(async () => {
     const hasPieces = person.hasLeftovers && (await removeLeftovers(person));
     const unfiled = rows.filter((row) => row.changed > person.filed(row.position));
+    const updateIndex = indexing(person, unfiled);
     let isComplete = true;
     for (const [file, changes] of Map.groupBy(unfiled, ({ position }) => fileAt(person.files, position))) {
       const range = file ?? { first: (person.files.at(-1)?.last ?? 0) + 1, last: changed };
@@ -41,8 +45,23 @@ export async function flush(groups: Groups, person: Person): Promise<void> {
     if (hasPieces) await removeLeftovers(person);
     // A merged file claims all changes up to its number, which is true only if none was left in the tail.
     if (isComplete && mayNeedMerge(person.files)) await despiteDamage(person, () => merge(person));
+    // After a second listing, the files may have rows that this flush has not seen.
+    if (isComplete && !hasPieces) updateIndex();
   });
   await person.finishFlush();
+}
+
+/** Returns the function that updates a person's index, to be called when their files have these rows too. */
+function indexing(person: Person, rows: readonly Row[]): () => void {
+  const { index, key, partition } = person;
+  const { files, indexesFiles } = partition.services;
+  if (!indexesFiles || key === undefined) return ignore;
+  const ids = idsIn(index, person.files, rows, (file) => files.cachedSummary(key, file));
+  return () => {
+    // A listing that has found other files meanwhile has removed the index.
+    if (person.index === index && damagedFilesOf(person).length === 0)
+      person.index = indexOf(partition.fileStates.era, person.files, ids);
+  };
 }
 
 /** A damaged file stays as it is, and must not keep the rest of a history from being flushed. */

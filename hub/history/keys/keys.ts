@@ -23,6 +23,17 @@ export interface FileState {
   readonly gaps: readonly (readonly [number, number])[];
   /** The activity after the change with this number. Absent if it has to be read from the messages. */
   readonly activity?: (Activity & { readonly changed: number }) | undefined;
+  /** Present only if the folder was known to have exactly its files. Older releases drop it with their next save. */
+  readonly index?: FileIndex | undefined;
+}
+
+/** What an append must know about a person's files, so that it needs no request to the bucket. */
+export interface FileIndex {
+  /** See `FileStates.era`. An index from another era is ignored. */
+  readonly era: number;
+  readonly files: readonly string[];
+  /** The hashes of all ids and channel ids in those files, with 16 bits each, in base64. */
+  readonly ids?: string | undefined;
 }
 
 /** Identifies a message and its time. */

@@ -77,6 +77,10 @@ export class ParquetFiles {
     );
   }
 
+  cachedSummary(key: PersonKey, { name }: StoredFile): Summary | undefined {
+    return this.#summaries.peek(pathOf(key, name));
+  }
+
   content(key: PersonKey, { name }: StoredFile): Promise<ParquetFile> {
     const path = pathOf(key, name);
     return this.#contents.get(path, async () => {
@@ -222,6 +226,10 @@ class Cache<Value extends object> {
     } finally {
       this.#loading.delete(key);
     }
+  }
+
+  peek(key: string): Value | undefined {
+    return this.#values.peek(key);
   }
 
   delete(key: string): void {

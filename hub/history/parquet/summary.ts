@@ -70,6 +70,13 @@ export class Summary {
     );
   }
 
+  /** The hashes of all ids and channel ids. */
+  get hashes(): number[] {
+    const hashesIn = (index: Buffer, entryBytes: number): number[] =>
+      Array.from({ length: index.length / entryBytes }, (_, at) => index.readUInt32LE(at * entryBytes));
+    return [...hashesIn(this.#ids, ENTRY_BYTES), ...hashesIn(this.#channelIds, CHANNEL_ENTRY_BYTES)];
+  }
+
   /** Returns the first position of each block that may have an id with this hash. */
   blocksWith(hash: number): number[] {
     return valuesWith(this.#ids, ENTRY_BYTES, hash).map((block) => this.blocks[block] ?? 0);

@@ -31,6 +31,7 @@ export interface RecoveredRecord {
 export interface State {
   readonly personId: string;
   readonly files: readonly StoredFile[];
+  readonly isListed: boolean;
   /** It has only rows: no open message, no message that is being sent in parts, no copy and no released attachment. */
   readonly tail: Tail;
   readonly activity: Activity;

@@ -1,9 +1,11 @@
+import { crc32 } from "node:zlib";
 import { isStoreFull } from "../../../common/errors.ts";
 import { op, when } from "../../../node/client/store/operations.ts";
 import type { Compare, TxnOperation } from "../../../node/contract/operations.ts";
 import { Mutex } from "../../../common/concurrency.ts";
-import { writeAsOwner } from "../../cluster/ownership.ts";
+import { type Claim, writeAsOwner } from "../../cluster/ownership.ts";
 import type { FileState, Profile } from "../keys/keys.ts";
+import { isIndexOf } from "../parquet/file-index.ts";
 import type { Partition } from "./partition.ts";
 import type { Person } from "./person.ts";
 
@@ -12,6 +14,8 @@ const BATCH_PEOPLE = 64;
 const UNSAVED_MAX = 1000;
 /** The digits of a pseudonym that select its floor. So many names share each floor that it identifies no one. */
 const FLOOR_DIGITS = 4;
+/** The people for whom a failed save may still arrive, and replace a newer one. Only the end of the claim prevents that. */
+const UNCERTAIN = new WeakMap<Claim, Set<string>>();
 
 /**
  * Saves the state that a person's files cannot provide: which files are the newest, where the change numbers have gaps,
@@ -28,6 +32,18 @@ export class FileStates {
 
   constructor(partition: Partition) {
     this.#partition = partition;
+  }
+
+  /** Changes with a restore, another journal or other partitions, after which files may be newer than their states. */
+  get era(): number {
+    const { restores, journalPrefix, hubs } = this.#partition.services;
+    return crc32(`${restores.floor} ${journalPrefix} ${hubs.ownership.partitions}`);
+  }
+
+  /** Returns false if the saved state of this person, or of anyone, may become outdated without a sign. */
+  isCertain(pseudonym?: string): boolean {
+    const uncertain = UNCERTAIN.get(this.#partition.claim);
+    return uncertain === undefined || (pseudonym !== undefined && !uncertain.has(pseudonym));
   }
 
   /** Like `note`, for people who have not written. Returns false if too many people are waiting for a save. */
@@ -64,12 +80,10 @@ export class FileStates {
   /** Saves a profile, which shares its entry with the file state. */
   saveProfile(person: Person, profile: Profile): Promise<void> {
     person.assertWriting();
-    const { services, claim } = this.#partition;
+    const { services } = this.#partition;
     const key = person.existingKey;
     return this.#saving.run(async () => {
-      await writeAsOwner(services.store, claim, [
-        services.keys.putFileState(person.pseudonym, key, key.fileState, profile),
-      ]);
+      await this.#write([person], [services.keys.putFileState(person.pseudonym, key, key.fileState, profile)]);
       key.profile = key.savedProfile = profile;
       this.#partition.outdated.add(person.pseudonym);
     });
@@ -96,20 +110,33 @@ export class FileStates {
   }
 
   async #save(people: readonly Person[]): Promise<void> {
-    const { services, claim } = this.#partition;
+    const { services } = this.#partition;
     const batch = people.flatMap((person) =>
       this.#unsaved.has(person) && person.key !== undefined
         ? { person, key: person.key, state: fileStateOf(person), profile: person.key.profile }
         : [],
     );
     const writes = batch.map(({ person, key, state }) => services.keys.putFileState(person.pseudonym, key, state));
-    await writeAsOwner(services.store, claim, writes);
+    await this.#write(people, writes);
     for (const { key, state, profile } of batch) [key.fileState, key.savedProfile] = [state, profile];
     for (const person of people) {
       if (!this.#unsaved.has(person)) continue;
       this.#drop(person);
       // Another flush may have finished during the write.
       this.note(person);
+    }
+  }
+
+  async #write(people: readonly Person[], writes: readonly TxnOperation[]): Promise<void> {
+    const { services, claim } = this.#partition;
+    try {
+      await writeAsOwner(services.store, claim, writes);
+    } catch (error) {
+      if (services.indexesFiles && !isStoreFull(error)) {
+        const uncertain = UNCERTAIN.get(claim) ?? new Set();
+        for (const { pseudonym } of people) UNCERTAIN.set(claim, uncertain.add(pseudonym));
+      }
+      throw error;
     }
   }
 
@@ -130,7 +157,8 @@ function isSaved(person: Person): boolean {
     return false;
   const state = fileStateOf(person);
   // These are usually the very objects that were loaded or saved, which need not be serialized.
-  if (state.activity === saved.activity && state.gaps === saved.gaps) return state.files.join() === saved.files.join();
+  if (state.activity === saved.activity && state.gaps === saved.gaps && state.index === saved.index)
+    return state.files.join() === saved.files.join();
   return JSON.stringify(state) === JSON.stringify(saved);
 }
 
@@ -138,9 +166,12 @@ function isSaved(person: Person): boolean {
  * Returns the file state to save. It names the last file, which ends the range of positions, and the most recently
  * changed file, whose absence reveals an outdated copy of the folder.
  */
-function fileStateOf({ files, tail: { gaps }, keptActivity: activity }: Person): FileState {
+function fileStateOf(person: Person): FileState {
+  const { files, tail, keptActivity: activity, index, hasLeftovers } = person;
+  const { gaps } = tail;
   const last = files.at(-1);
   if (last === undefined) return { files: [], gaps, activity };
   const newest = files.reduce((found, file) => (file.changed > found.changed ? file : found), last);
-  return { files: [...new Set([last.name, newest.name])], gaps, activity };
+  const isIndexed = !hasLeftovers && isIndexOf(index, files);
+  return { files: [...new Set([last.name, newest.name])], gaps, activity, ...(isIndexed && { index }) };
 }

@@ -337,7 +337,8 @@ export class Partition {
   }
 
   #confirmation(start: number): PutOperation {
-    return op.put(confirmationKey(this.services, this.claim), `${start} ${this.services.restores.floor}`);
+    const value = this.fileStates.isCertain() ? `${start} ${this.services.restores.floor}` : "uncertain";
+    return op.put(confirmationKey(this.services, this.claim), value);
   }
 
   /** Stops because the outcome of a write is not known here. */

@@ -3,9 +3,9 @@ import { ConcordError } from "../../../common/errors.ts";
 import { invariant } from "../../../common/assert.ts";
 import type { JournalPoint } from "../../journal/writer.ts";
 import { decrypt, encrypt } from "../keys/cipher.ts";
-import type { Activity, FileState, Handling, PersonKey } from "../keys/keys.ts";
+import type { Activity, FileIndex, FileState, Handling, PersonKey } from "../keys/keys.ts";
 import { ignore, Mutex } from "../../../common/concurrency.ts";
-import { ERASED, fileAt, resolveFiles, type StoredFile } from "../parquet/layout.ts";
+import { ERASED, fileAt, fileNamed, resolveFiles, type StoredFile } from "../parquet/layout.ts";
 import { applyChange } from "./activity.ts";
 import { Dormant, type Need, pack, type State, unpack } from "./dormant.ts";
 import type { PersonListener } from "./listeners.ts";
@@ -32,6 +32,10 @@ export class Person {
   key: PersonKey | undefined;
   /** The array is replaced, never changed, so a reader can tell whether the files changed while it waited. */
   files: readonly StoredFile[] = [];
+  /** False while `files` comes from `index`. That is enough for an append, but a read must call `list` first. */
+  isListed = true;
+  /** It may describe earlier files. */
+  index: FileIndex | undefined;
   tail = new Tail(0);
   activity: Activity = { messages: 0 };
   /** The activity as of a durable change, which `FileStates` saves. */
@@ -118,9 +122,17 @@ export class Person {
   /** Returns a small replacement for a mere recipient, or for a person who could not be loaded. */
   shrink(): Dormant {
     if (this.#dormant !== undefined) return this.#dormant;
-    const { needs, files, tail, activity, payer } = this;
+    const { needs, files, isListed, tail, activity, payer } = this;
     invariant(needs !== undefined && this.users === 0, "Only a person who waits and is not in use can shrink");
-    const bytes = pack({ personId: this.existingKey.id, files, tail, activity, waiting: this.#waiting, payer });
+    const bytes = pack({
+      personId: this.existingKey.id,
+      files,
+      isListed,
+      tail,
+      activity,
+      waiting: this.#waiting,
+      payer,
+    });
     const shrunk = { bytes, messages: tail.rows.size, durable: this.#durable, former: new WeakRef(this) };
     return new Dormant(this.pseudonym, needs, this.lastChangeMs, shrunk);
   }
@@ -162,25 +174,59 @@ export class Person {
   }
 
   async #load(): Promise<void> {
-    const key = await this.partition.services.keys.find(this.pseudonym);
+    const { services, hasCurrentActivities, fileStates } = this.partition;
+    // A file that the key entry lacks needs a record in the journal, a restore, or a file state that was not saved.
+    const isCurrent = this.#dormant === undefined && hasCurrentActivities && fileStates.isCertain(this.pseudonym);
+    const key = await services.keys.find(this.pseudonym);
+    const saved = key?.fileState?.index;
+    const index = services.indexesFiles && saved?.era === fileStates.era ? saved : undefined;
     const state = this.#dormant?.shrunk && unpack(this.#dormant.shrunk.bytes);
     // With another id, the state belongs to a history that was erased.
     if (key !== undefined && key.id === state?.personId) this.#resume(key, state);
+    else if (key !== undefined && index !== undefined && isCurrent) this.#loadFromIndex(key, index);
     else await this.#loadFromStorage(key);
+    if (this.key !== undefined) this.index = index;
     this.#snapshotted = this.tail.changed;
     if (this.activity.stale !== undefined) this.partition.outdated.add(this.pseudonym);
     this.#dormant = undefined;
     this.isLoaded = true;
   }
 
-  #resume(key: PersonKey, { files, tail, activity, waiting, payer }: State): void {
+  #resume(key: PersonKey, { files, isListed, tail, activity, waiting, payer }: State): void {
     this.key = key;
     this.files = files;
+    this.isListed = isListed;
     this.tail = tail;
     this.activity = activity;
     this.keptActivity = key.fileState?.activity;
     this.#waiting = waiting;
     this.payer = payer;
+  }
+
+  #loadFromIndex(key: PersonKey, index: FileIndex): void {
+    this.files = index.files.flatMap((name) => fileNamed(name) ?? []);
+    this.isListed = false;
+    this.#replay(key);
+    this.key = key;
+  }
+
+  /** Compares the files of the index with the folder, where a file may be missing, declared lost or left over. */
+  async list(): Promise<void> {
+    while (!this.isListed) {
+      const [key, known] = [this.existingKey, this.files];
+      const { services, unconfirmedMerges } = this.partition;
+      const names = await services.files.list(key);
+      if (this.files !== known || (this.isListed as boolean)) continue;
+      const expected = key.fileState?.files;
+      const resolved = resolveFiles(names, unconfirmedMerges.namesOf(this.pseudonym, key.id), expected);
+      // A later file is from a running flush, which adopts it when it is durable.
+      const files = resolved.files.filter(({ first }) => first <= (known.at(-1)?.last ?? 0));
+      for (const { name } of files) if (!names.includes(name)) services.files.reportMissing(key, name);
+      this.hasLeftovers ||= files.length !== names.length || resolved.leftovers.length > 0;
+      if (files.length !== known.length || files.some(({ name }, at) => name !== known[at]?.name))
+        [this.files, this.index] = [files, undefined];
+      this.isListed = true;
+    }
   }
 
   async #loadFromStorage(key: PersonKey | undefined): Promise<void> {
@@ -339,6 +385,8 @@ export class Person {
     if (this.key !== undefined) this.partition.services.broadcast.notifyErased(this.key.name);
     this.key = this.needs = this.#needsAfterFlush = this.#cacheKey = this.payer = undefined;
     this.files = [];
+    this.isListed = true;
+    this.index = undefined;
     this.partition.readAhead.forget(this);
     this.hasLeftovers = false;
     this.#floor = Math.max(this.#floor, this.tail.changed);

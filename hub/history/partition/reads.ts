@@ -1,6 +1,7 @@
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { mapInParallel } from "../../../common/concurrency.ts";
 import { leaveOut, type MissingPerson } from "../model/partial.ts";
+import { lacks } from "../parquet/file-index.ts";
 import type { ParquetFile } from "../parquet/format.ts";
 import { fileAt, firstIndex, messagesFolder, type Range, type StoredFile } from "../parquet/layout.ts";
 import { addTally, hashOfId, type Summary, type Tally, tallyConversations } from "../parquet/summary.ts";
@@ -19,6 +20,7 @@ export type FileFilter = (file: StoredFile) => boolean | Promise<boolean>;
 
 /** Repeats a read during which a flush replaced files, so readers need no lock and hold back no removal. */
 export async function consistently<Result>(person: Person, read: () => Promise<Result>): Promise<Result> {
+  if (!person.isListed) await person.list();
   for (;;) {
     person.partition.checkRunning();
     const { files } = person;
@@ -150,13 +152,12 @@ export async function readAhead(person: Person, position: number, readers: numbe
 }
 
 /** Finds rows by id in the whole history, including deleted ones. It reads a file only if its index has the id. */
-export function findRows(person: Person, ids: readonly string[]): Promise<Map<string, Row>> {
+export async function findRows(person: Person, ids: readonly string[]): Promise<Map<string, Row>> {
+  person.partition.checkRunning();
+  const recent = inTail(person, ids);
+  if (ids.every((id) => recent.has(id) || lacks(person.index, person.files, id))) return recent;
   return consistently(person, async () => {
-    const found = new Map<string, Row>();
-    for (const id of ids) {
-      const row = person.tail.find(id);
-      if (row !== undefined) found.set(id, row);
-    }
+    const found = inTail(person, ids);
     const missing = new Map(ids.filter((id) => !found.has(id)).map((id) => [id, hashOfId(id)]));
     const { files } = person;
     // Most lookups are for recent messages, so the search starts with the newest file and then widens.
@@ -174,6 +175,15 @@ export function findRows(person: Person, ids: readonly string[]): Promise<Map<st
   });
 }
 
+function inTail({ tail }: Person, ids: readonly string[]): Map<string, Row> {
+  const found = new Map<string, Row>();
+  for (const id of ids) {
+    const row = tail.find(id);
+    if (row !== undefined) found.set(id, row);
+  }
+  return found;
+}
+
 /** Defers an error, because a damaged file must not fail a search that ends before it. */
 const asError = (error: unknown): Error => (error instanceof Error ? error : new Error(String(error)));
 
@@ -181,11 +191,17 @@ export const findRow = async (person: Person, id: string): Promise<Row | undefin
   (await findRows(person, [id])).get(id);
 
 /** Finds the newest message, even a deleted one, to which a channel gave this id. */
-export function findByChannelId(person: Person, conversation: string, channelId: string): Promise<Row | undefined> {
+export async function findByChannelId(
+  person: Person,
+  conversation: string,
+  channelId: string,
+): Promise<Row | undefined> {
   const key = channelKey(conversation, channelId);
+  const recent = (): Row | undefined => person.tail.rows.get(person.tail.byChannelId.get(key) ?? 0);
+  person.partition.checkRunning();
+  if (recent() !== undefined || lacks(person.index, person.files, key)) return recent();
   return consistently(person, async () => {
-    const recent = person.tail.byChannelId.get(key);
-    if (recent !== undefined) return person.tail.rows.get(recent);
+    if (recent() !== undefined) return recent();
     for (const file of person.files.toReversed())
       for (const position of (await summaryOf(person, file)).positionsWith(hashOfId(key)).reverse()) {
         const row = await rowAt(person, position);

@@ -133,6 +133,8 @@ export class Runner {
       const partition = this.#people.ifRunning(number) ?? (await this.#people.running(number));
       person = partition.acquire(pseudonym);
       if (!person.isLoaded) await person.load();
+      // Work that does its own locking, such as a backup, may use the files directly.
+      if (kind === "use" && !person.isListed) await person.list();
       if (kind !== "write") {
         const result = await work(person);
         if (kind === "read") await person.settled();

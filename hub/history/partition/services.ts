@@ -23,6 +23,11 @@ export interface Services extends JournalStorage {
   readonly hubs: Hubs;
   /** The journal is outside this process, so an append of a former owner may still arrive. */
   readonly isFenced: boolean;
+  /**
+   * Key entries get a `FileIndex`. That pays off only with a bucket, and it needs a journal outside the store, which
+   * still has the later changes if the store goes back in time unnoticed.
+   */
+  readonly indexesFiles: boolean;
   /** The open feeds, by the number of their partition. */
   readonly feeds: Map<number, JournalListener>;
   readonly folder: Folder;

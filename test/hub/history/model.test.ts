@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { sized } from "../../support/depth.ts";
 import { shrinkEarly } from "../../support/hub/dormancy.ts";
 import { FAULTS } from "../../support/hub/faults.ts";
+import { indexFiles } from "../../support/hub/file-index.ts";
 import { GROUP, type Profile, Run } from "../model/run.ts";
 
 // Compares the history with a model. The seed fixes the operations; their interleaving with flushes varies.
@@ -28,6 +29,7 @@ async function explained(run: Run, work: () => Promise<void>): Promise<void> {
 
 test.each(SEEDS)("every way to read agrees with the model, seed %i", async (seed) => {
   const dormancy = shrinkEarly();
+  if (seed % 3 !== 0) indexFiles();
   await using run = await Run.start(seed, profileOf(seed));
   await explained(run, async () => {
     await run.play(sized(200, 400), sized(0.3, 1));
@@ -69,6 +71,7 @@ const CASES = Object.keys(SCENARIOS).flatMap((scenario) => WRITE_FAULTS.map((fau
 const STRIDE = sized(WRITE_FAULTS.length, 1);
 
 test.each(CASES)("nothing is lost if we %s each write of %s", async (fault, scenario) => {
+  indexFiles();
   let steps = WRITE_FAULTS.indexOf(fault) % STRIDE;
   for (let wasHit = true; wasHit; steps += STRIDE) {
     await using run = await Run.start(1, { size: "small", hasSql: false });

@@ -85,6 +85,7 @@ export class Run implements AsyncDisposable {
       [6, "arm a failure", () => this.rig.arm(random.pick(FAULTS.slice(0, 2)), random.below(12))],
       [2 * restarts, "arm a crash", () => this.rig.arm(random.pick(FAULTS.slice(2)), random.below(12))],
       [restarts, "crash", () => this.rig.crash()],
+      [restarts, "return", (person) => this.#return(person)],
       [restarts, "restart", () => this.attempt(() => this.rig.restart())],
     ];
     const total = actions.reduce((sum, [weight]) => sum + weight, 0);
@@ -215,6 +216,13 @@ export class Run implements AsyncDisposable {
     // A group's members would get the same load, which only makes the run slower.
     if (person === GROUP) return this.append(person, 10);
     return this.#profile.size === "many" ? this.append(person, 500) : this.append(person, 15, 200_000);
+  }
+
+  /** Writes to a person who has only files and is not in memory, before any read. */
+  async #return(person: string): Promise<void> {
+    await this.flush();
+    this.rig.crash();
+    await (this.#random.chance(0.5) ? this.#repeat(person) : this.append(person, 1));
   }
 
   /** Makes a member a mere recipient, and then dormant. */
