@@ -17,9 +17,6 @@ export interface ConnectionEvents {
 /** Time allowed to flush on close, so that a peer that does not read cannot hold the connection open. */
 const LINGER_MS = 1000;
 
-/** Frames up to this size are copied into one pooled buffer, which Node.js writes much faster than several. */
-const JOINED_BYTES_MAX = 4000;
-
 /** TCP keep-alive delay, chosen below the idle timeouts of NAT tables and load balancers. */
 const KEEP_ALIVE_MS = 15_000;
 
@@ -35,9 +32,7 @@ export class Connection {
   readonly #groupId: number;
   readonly #decoder: FrameDecoder;
   #events: ConnectionEvents | undefined;
-  /** The headers and chunks of the frames that wait for `flush`. */
-  #queued: Uint8Array[] = [];
-  #queuedBytes = 0;
+  #corked = false;
   #ended = false;
   #heardSinceCheck = true;
   #silentMs = 0;
@@ -68,7 +63,7 @@ export class Connection {
   }
 
   get bufferedBytes(): number {
-    return this.#socket.writableLength + this.#queuedBytes;
+    return this.#socket.writableLength;
   }
 
   get remote(): string {
@@ -91,29 +86,19 @@ export class Connection {
   send(kind: FrameKind, chunks: readonly Uint8Array[]): boolean {
     if (this.#ended || this.#socket.destroyed) return false;
     const bytes = FRAME_HEADER_BYTES + payloadLength(chunks);
-    const waiting = this.bufferedBytes;
+    const waiting = this.#socket.writableLength;
     // The first frame always fits; otherwise a frame larger than the buffer could never be sent.
     if (waiting > 0 && waiting + bytes > this.#limits.bufferBytesMax) return false;
-    // A promise reaction costs less than `process.nextTick`, whose record V8 builds on a slow path.
-    if (this.#queuedBytes === 0) void Promise.resolve().then(() => this.flush());
-    this.#queued.push(frameHeader(kind, this.#groupId, chunks), ...chunks);
-    this.#queuedBytes += bytes;
+    this.#cork();
+    this.#socket.write(frameHeader(kind, this.#groupId, chunks));
+    for (const chunk of chunks) if (chunk.length > 0) this.#socket.write(chunk);
     return true;
   }
 
   /** Sends the queued frames now. */
   flush(): void {
-    if (this.#queuedBytes === 0) return;
-    const [queued, bytes] = [this.#queued, this.#queuedBytes];
-    this.#queued = [];
-    this.#queuedBytes = 0;
-    if (this.#socket.destroyed) return;
-    if (bytes <= JOINED_BYTES_MAX) {
-      this.#socket.write(Buffer.concat(queued, bytes));
-      return;
-    }
-    this.#socket.cork();
-    for (const chunk of queued) if (chunk.length > 0) this.#socket.write(chunk);
+    if (!this.#corked) return;
+    this.#corked = false;
     this.#socket.uncork();
   }
 
@@ -174,5 +159,13 @@ export class Connection {
       if (!(error instanceof Error) || error.name !== "CodecError") throw error;
       this.destroy(error.message);
     }
+  }
+
+  #cork(): void {
+    if (this.#corked) return;
+    this.#corked = true;
+    this.#socket.cork();
+    // A promise reaction costs less than `process.nextTick`, whose record V8 builds on a slow path.
+    void Promise.resolve().then(() => this.flush());
   }
 }
