@@ -86,11 +86,12 @@ export class Slab {
 
   copyTo(address: number, length: number, target: Uint8Array, at: number): void {
     if (length === 0) return;
-    const { bytes, source } = this.#chunk(address);
+    const { bytes, buffer, source } = this.#chunk(address);
     const offset = offsetOf(address);
-    // A native call costs more than a short loop, and moves a small target out of the heap first.
-    if (length > IN_HEAP_BYTES_MAX) source.copy(target, at, offset, offset + length);
-    else for (let i = 0; i < length; i += 1) target[at + i] = bytes[offset + i] as number;
+    // A native call costs more than a short loop.
+    if (length <= COPY_LOOP_MAX) for (let i = 0; i < length; i += 1) target[at + i] = bytes[offset + i] as number;
+    else if (at % 8 === 0) target.set(new Uint8Array(buffer, offset, length), at);
+    else source.copy(target, at, offset, offset + length);
   }
 
   /** Returns the block's chunk (see `offsetOf`), for loops that must not allocate. Valid until the next change. */
@@ -206,7 +207,7 @@ interface Chunk {
   readonly bytes: Uint8Array;
   /** Caches `bytes.buffer`, whose getter calls into the engine. */
   readonly buffer: ArrayBufferLike;
-  /** The same bytes. `Buffer.copy` needs no view, and `set` would copy from shared memory byte by byte. */
+  /** The same bytes. `set` would copy from shared memory to an unaligned position byte by byte. */
   readonly source: Buffer;
   readonly words: Uint32Array;
   readonly sizeClass: number;
@@ -232,8 +233,6 @@ const CHUNKS_MAX = 2 ** (32 - CHUNK_SHIFT);
 const SHARED_BYTES_MAX = 65_536;
 const NO_BLOCK = 0xffff_ffff;
 const COPY_LOOP_MAX = 32;
-/** V8 keeps the bytes of a typed array up to this length in its heap. */
-const IN_HEAP_BYTES_MAX = 64;
 const CACHE_LINE_BYTES = 64;
 /** The processor itself fetches the rest of a longer block ahead of a sequential read. */
 const PREFETCHED_BYTES_MAX = 256;
