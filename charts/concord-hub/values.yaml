@@ -181,6 +181,9 @@ ingress:
     - /v1/sign-in
     - /v1/sign-out
     - /v1/people
+    - /v1/search
+    - /v1/notes
+    - /v1/saved-replies
     - /v1/sql
     - /v1/export
     - /v1/campaigns

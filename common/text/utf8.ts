@@ -8,3 +8,6 @@ export function textOf(bytes: Uint8Array): string | undefined {
     return undefined;
   }
 }
+
+/** Counts a text's bytes without `Buffer`, which browsers lack. */
+export const utf8Length = (text: string): number => new TextEncoder().encode(text).length;

@@ -1,6 +1,5 @@
+import { utf8Length } from "../../common/text/utf8.ts";
 import type { HistoryEvent, Message, MessagePage } from "../history/model/schema.ts";
-
-const utf8Length = (text: string): number => new TextEncoder().encode(text).length;
 
 /** The loaded part of a conversation. Pages and events may arrive in any order, and more than once. */
 export class ChatMessages {

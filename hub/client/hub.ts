@@ -28,7 +28,7 @@ import { checkedName } from "../history/model/plain-input.ts";
 import type * as schema from "../history/model/schema.ts";
 import { chat } from "./chat.ts";
 import { currentLease, receive } from "./receive.ts";
-import { type CallOptions, Routes } from "./routes.ts";
+import { type Call, callAt, type CallOptions, type Get, getAt } from "./routes.ts";
 import { send, type SendOptions, type StreamedSendRequest } from "./send.ts";
 
 export type { CallOptions };
@@ -65,14 +65,16 @@ export class Hub extends HistoryMethods {
   /** The caller, as it was at `connect`. A hub of version 0.2.0 does not tell. */
   readonly identity: Identity | undefined;
   readonly #remote: RemoteBackend;
-  readonly #routes: Routes;
+  readonly #get: Get;
+  readonly #call: Call;
 
   /** Use `connect` instead. */
   constructor(remote: RemoteBackend, identity?: Identity, transcripts?: Transcripts) {
     super(remote, transcripts);
     this.identity = identity;
     this.#remote = remote;
-    this.#routes = new Routes(remote);
+    this.#get = getAt(remote);
+    this.#call = callAt(remote);
   }
 
   /** Aborts when the client is closed. */
@@ -102,52 +104,52 @@ export class Hub extends HistoryMethods {
 
   /** Tells what would become of up to 500 messages, and sends nothing. It rejects as `send` would. */
   checkMessages(messages: readonly delivery.SendRequest[], options?: CallOptions): Promise<SendForecast> {
-    return this.#routes.call("POST", "/v1/messages/check", {}, { messages }, "read", options);
+    return this.#call("POST", "/v1/messages/check", {}, { messages }, "read", options);
   }
 
   /** Marks the person's last message as read and shows that the account is typing, if the channel supports it. */
   typing(request: delivery.TypingRequest, options?: CallOptions): Promise<void> {
-    return this.#routes.call("POST", "/v1/typing", {}, request, "read", options);
+    return this.#call("POST", "/v1/typing", {}, request, "read", options);
   }
 
   /** Cancels a message that waits. It rejects if the channel may have got the message already. */
   cancel(person: string, id: string): Promise<schema.Message> {
-    return this.#routes.call("POST", `${PERSON}/messages/{id}/cancel`, { person, id }, undefined, "repeatable");
+    return this.#call("POST", `${PERSON}/messages/{id}/cancel`, { person, id }, undefined, "repeatable");
   }
 
   /** Returns a page of campaigns. */
   listCampaigns(options?: schema.PageOptions): Promise<schema.Page<CampaignInfo>> {
-    return this.#routes.get("/v1/campaigns", {}, options);
+    return this.#get("/v1/campaigns", {}, options);
   }
 
   /** Returns a campaign's state and counts. */
   getCampaign(name: string): Promise<CampaignInfo> {
-    return this.#routes.get(CAMPAIGN, { name });
+    return this.#get(CAMPAIGN, { name });
   }
 
   /** Holds a campaign's waiting messages. They do not expire meanwhile. */
   pauseCampaign(name: string): Promise<CampaignInfo> {
-    return this.#routes.call("POST", `${CAMPAIGN}/pause`, { name }, undefined, "repeatable");
+    return this.#call("POST", `${CAMPAIGN}/pause`, { name }, undefined, "repeatable");
   }
 
   /** Continues a paused campaign. */
   resumeCampaign(name: string): Promise<CampaignInfo> {
-    return this.#routes.call("POST", `${CAMPAIGN}/resume`, { name }, undefined, "repeatable");
+    return this.#call("POST", `${CAMPAIGN}/resume`, { name }, undefined, "repeatable");
   }
 
   /** Cancels a campaign's waiting messages. */
   cancelCampaign(name: string): Promise<CampaignInfo> {
-    return this.#routes.call("POST", `${CAMPAIGN}/cancel`, { name }, undefined, "repeatable");
+    return this.#call("POST", `${CAMPAIGN}/cancel`, { name }, undefined, "repeatable");
   }
 
   /** Returns a page of a campaign's failed messages. */
   listCampaignFailures(name: string, options?: delivery.FailedOptions): Promise<schema.Page<schema.Message>> {
-    return this.#routes.get(`${CAMPAIGN}/failed`, { name }, options);
+    return this.#get(`${CAMPAIGN}/failed`, { name }, options);
   }
 
   /** Sends a campaign's failed messages again. */
   retryCampaign(name: string, request: CampaignRetry = {}): Promise<delivery.RetryReport> {
-    return this.#routes.call("POST", `${CAMPAIGN}/retry`, { name }, request, "repeatable", { waitMs: Infinity });
+    return this.#call("POST", `${CAMPAIGN}/retry`, { name }, request, "repeatable", { waitMs: Infinity });
   }
 
   /** Deletes a message, and its attachments unless another message has them. */
@@ -179,57 +181,57 @@ export class Hub extends HistoryMethods {
     people: readonly schema.ExportStart[],
     options?: CallOptions & Pick<schema.ExportOptions, "partial">,
   ): Promise<schema.ExportPage> {
-    return this.#routes.call("POST", "/v1/export", {}, { people, partial: options?.partial }, "read", options);
+    return this.#call("POST", "/v1/export", {}, { people, partial: options?.partial }, "read", options);
   }
 
   /** Returns the people whose messages contain all words of `search`. Pass its `cursor` to the next call to go on. */
   searchMessages(request: schema.MessageSearch, options?: CallOptions): Promise<schema.SearchResult> {
-    return this.#routes.get("/v1/search", {}, request, options);
+    return this.#get("/v1/search", {}, request, options);
   }
 
   /** Returns all replies that the staff have saved, ordered by name. */
   listSavedReplies(options?: CallOptions): Promise<delivery.SavedReplies> {
-    return this.#routes.get("/v1/saved-replies", {}, {}, options);
+    return this.#get("/v1/saved-replies", {}, {}, options);
   }
 
   /** Creates or replaces a saved reply. */
   putSavedReply(name: string, request: Omit<delivery.SavedReply, "name">): Promise<delivery.SavedReply> {
-    return this.#routes.call("PUT", SAVED_REPLY, { name }, request, "repeatable");
+    return this.#call("PUT", SAVED_REPLY, { name }, request, "repeatable");
   }
 
   /** Removes a saved reply, if it exists. */
   deleteSavedReply(name: string): Promise<void> {
-    return this.#routes.call("DELETE", SAVED_REPLY, { name }, undefined, "repeatable");
+    return this.#call("DELETE", SAVED_REPLY, { name }, undefined, "repeatable");
   }
 
   /** Describes the caller's token. */
   me(options?: CallOptions): Promise<Identity> {
-    return this.#routes.get("/v1/me", {}, {}, options);
+    return this.#get("/v1/me", {}, {}, options);
   }
 
   /** Tells what a user's token may do, also with one person and one account. */
   getPermissions(query: PermissionsOptions = {}, options?: CallOptions): Promise<Permissions> {
-    return this.#routes.get("/v1/me/permissions", {}, query, options);
+    return this.#get("/v1/me/permissions", {}, query, options);
   }
 
   /** Sets the name with which the caller signs their replies in the console. */
   updateMe(patch: Pick<Required<Identity>, "displayName">, options?: CallOptions): Promise<Identity> {
-    return this.#routes.call("PATCH", "/v1/me", {}, patch, "repeatable", options);
+    return this.#call("PATCH", "/v1/me", {}, patch, "repeatable", options);
   }
 
   /** Exchanges an agent's name and password for a token, with which to connect another client. */
   signIn(request: SignInRequest): Promise<Session> {
-    return this.#routes.call("POST", "/v1/sign-in", {}, request, "read");
+    return this.#call("POST", "/v1/sign-in", {}, request, "read");
   }
 
   /** Ends all sessions of the agent, if this client's token is from `signIn`. */
   signOut(): Promise<void> {
-    return this.#routes.call("POST", "/v1/sign-out", {}, undefined, "read");
+    return this.#call("POST", "/v1/sign-out", {}, undefined, "read");
   }
 
   /** Creates a token that grants access only to this person's history. */
   createToken(person: string, request: TokenRequest = {}): Promise<PersonToken> {
-    return this.#routes.call("POST", `${PERSON}/tokens`, { person }, request, "read");
+    return this.#call("POST", `${PERSON}/tokens`, { person }, request, "read");
   }
 
   /**
@@ -242,27 +244,27 @@ export class Hub extends HistoryMethods {
 
   /** Adds a private note about a person. Only agents and administrators can use notes. */
   addNote(person: string, note: NewNote, options?: CallOptions): Promise<Note> {
-    return this.#routes.call("POST", NOTES, { person }, { ...note, id: note.id ?? randomKey() }, "repeatable", options);
+    return this.#call("POST", NOTES, { person }, { ...note, id: note.id ?? randomKey() }, "repeatable", options);
   }
 
   /** Returns the private notes about a person, oldest first. */
   listNotes(person: string, options?: CallOptions & Pick<schema.ListOptions, "linked">): Promise<{ items: Note[] }> {
-    return this.#routes.get(NOTES, { person }, { linked: options?.linked }, options);
+    return this.#get(NOTES, { person }, { linked: options?.linked }, options);
   }
 
   /** Deletes a private note. A colleague's note needs the permission to delete. */
   deleteNote(person: string, id: string, options?: CallOptions): Promise<void> {
-    return this.#routes.call("DELETE", `${NOTES}/{id}`, { person, id }, undefined, "repeatable", options);
+    return this.#call("DELETE", `${NOTES}/{id}`, { person, id }, undefined, "repeatable", options);
   }
 
   /** Returns a page of the private notes about all people. */
   exportNotes(options?: CallOptions & Pick<schema.PageOptions, "cursor">): Promise<schema.Page<Note>> {
-    return this.#routes.get("/v1/notes", {}, { cursor: options?.cursor }, options);
+    return this.#get("/v1/notes", {}, { cursor: options?.cursor }, options);
   }
 
   /** Returns the name under which the audit log records a person. */
   async pseudonym(person: string): Promise<string> {
-    return (await this.#routes.get<{ pseudonym: string }>(`${PERSON}/pseudonym`, { person })).pseudonym;
+    return (await this.#get<{ pseudonym: string }>(`${PERSON}/pseudonym`, { person })).pseudonym;
   }
 
   /** Returns the secret with which importers derive a person's message ids from content. */
@@ -272,59 +274,59 @@ export class Hub extends HistoryMethods {
 
   /** Creates or replaces an account. */
   putAccount(name: string, request: delivery.AccountRequest): Promise<delivery.AccountInfo> {
-    return this.#routes.call("PUT", ACCOUNT, { name }, request, "repeatable");
+    return this.#call("PUT", ACCOUNT, { name }, request, "repeatable");
   }
 
   /** Returns an account with its state, and without its secrets. */
   getAccount(name: string): Promise<delivery.AccountInfo> {
-    return this.#routes.get(ACCOUNT, { name });
+    return this.#get(ACCOUNT, { name });
   }
 
   /** Returns a page of accounts, ordered by name. */
   listAccounts(options?: schema.PageOptions): Promise<schema.Page<delivery.AccountInfo>> {
-    return this.#routes.get("/v1/accounts", {}, options);
+    return this.#get("/v1/accounts", {}, options);
   }
 
   /** Asks an account's channel about its token, permissions and webhook. */
   checkAccount(name: string): Promise<schema.Diagnosis> {
-    return this.#routes.call("POST", `${ACCOUNT}/check`, { name }, undefined, "read");
+    return this.#call("POST", `${ACCOUNT}/check`, { name }, undefined, "read");
   }
 
   /** Returns a page of an account's failed messages, newest first. */
   listFailedMessages(account: string, options?: delivery.FailedOptions): Promise<schema.Page<schema.Message>> {
-    return this.#routes.get(`${ACCOUNT}/failed`, { name: account }, options);
+    return this.#get(`${ACCOUNT}/failed`, { name: account }, options);
   }
 
   /** Returns a page of the templates that an account has at its channel. */
   listTemplates(account: string, options?: schema.PageOptions): Promise<schema.Page<schema.TemplateInfo>> {
-    return this.#routes.get(`${ACCOUNT}/templates`, { name: account }, options);
+    return this.#get(`${ACCOUNT}/templates`, { name: account }, options);
   }
 
   /** Returns the limits of an agent's reply to the address `to`, and until when the channel accepts one. */
   getReplyRules(account: string, to: string): Promise<schema.ReplyRules> {
-    return this.#routes.get(`${ACCOUNT}/reply-rules`, { name: account }, { to });
+    return this.#get(`${ACCOUNT}/reply-rules`, { name: account }, { to });
   }
 
   /** Removes an account. Its queued messages fail. */
   deleteAccount(name: string): Promise<void> {
-    return this.#routes.call("DELETE", ACCOUNT, { name }, undefined, "write");
+    return this.#call("DELETE", ACCOUNT, { name }, undefined, "write");
   }
 
   /** Creates or replaces an endpoint. Only the response that creates a secret has it. */
   putEndpoint(name: string, request: delivery.EndpointRequest, options?: CallOptions): Promise<delivery.EndpointInfo> {
     // A retry would not return a secret that the lost attempt has created.
     const effect = request.pull === true || request.secret !== undefined ? "repeatable" : "write";
-    return this.#routes.call("PUT", ENDPOINT, { name }, request, effect, options);
+    return this.#call("PUT", ENDPOINT, { name }, request, effect, options);
   }
 
   /** Returns an endpoint with its state, and without its secret. */
   getEndpoint(name: string, options?: CallOptions): Promise<delivery.EndpointInfo> {
-    return this.#routes.get(ENDPOINT, { name }, {}, options);
+    return this.#get(ENDPOINT, { name }, {}, options);
   }
 
   /** Returns a page of endpoints, ordered by name. */
   listEndpoints(options?: schema.PageOptions): Promise<schema.Page<delivery.EndpointInfo>> {
-    return this.#routes.get("/v1/endpoints", {}, options);
+    return this.#get("/v1/endpoints", {}, options);
   }
 
   /** Returns a page of an endpoint's failed events. */
@@ -332,23 +334,23 @@ export class Hub extends HistoryMethods {
     endpoint: string,
     options?: delivery.FailedOptions,
   ): Promise<schema.Page<delivery.FailedEvent<Event>>> {
-    return this.#routes.get(`${ENDPOINT}/failed`, { name: endpoint }, options);
+    return this.#get(`${ENDPOINT}/failed`, { name: endpoint }, options);
   }
 
   /** Returns failed events to the endpoint's queue. Without `ids`, it returns all of them. */
   retry(endpoint: string, request: { readonly ids?: readonly string[] } = {}): Promise<delivery.RetryReport> {
-    return this.#routes.call("POST", `${ENDPOINT}/retry`, { name: endpoint }, request, "repeatable");
+    return this.#call("POST", `${ENDPOINT}/retry`, { name: endpoint }, request, "repeatable");
   }
 
   /** Removes an endpoint with its queued and failed events. */
   deleteEndpoint(name: string): Promise<void> {
-    return this.#routes.call("DELETE", ENDPOINT, { name }, undefined, "write");
+    return this.#call("DELETE", ENDPOINT, { name }, undefined, "write");
   }
 
   /** Waits up to `waitMs` for turns of a pulled endpoint, and leases them. */
   next(endpoint: string, request: turns.NextRequest = {}, options?: CallOptions): Promise<turns.TurnPage> {
     const waitMs = request.waitMs ?? NEXT_WAIT_MS_MAX;
-    return this.#routes.call("POST", `${ENDPOINT}/next`, { name: endpoint }, request, "read", {
+    return this.#call("POST", `${ENDPOINT}/next`, { name: endpoint }, request, "read", {
       signal: options?.signal,
       waitMs,
     });
@@ -356,32 +358,32 @@ export class Hub extends HistoryMethods {
 
   /** Keeps leases for another `leaseMs`. */
   extend(endpoint: string, request: turns.LeasesRequest, options?: CallOptions): Promise<turns.LeasesReport> {
-    return this.#routes.call("POST", `${ENDPOINT}/extend`, { name: endpoint }, request, "repeatable", options);
+    return this.#call("POST", `${ENDPOINT}/extend`, { name: endpoint }, request, "repeatable", options);
   }
 
   /** Finishes turns. */
   confirm(endpoint: string, request: turns.LeasesRequest, options?: CallOptions): Promise<turns.LeasesReport> {
-    return this.#routes.call("POST", `${ENDPOINT}/confirm`, { name: endpoint }, request, "repeatable", options);
+    return this.#call("POST", `${ENDPOINT}/confirm`, { name: endpoint }, request, "repeatable", options);
   }
 
   /** Ends an attempt, so that its turn is retried. */
   fail(endpoint: string, request: turns.FailRequest, options?: CallOptions): Promise<void> {
-    return this.#routes.call("POST", `${ENDPOINT}/fail`, { name: endpoint }, request, "repeatable", options);
+    return this.#call("POST", `${ENDPOINT}/fail`, { name: endpoint }, request, "repeatable", options);
   }
 
   /** Hands the person of a turn to a human. The turn can still reply. */
   handOver(endpoint: string, request: turns.HandOverRequest, options?: CallOptions): Promise<void> {
-    return this.#routes.call("POST", `${ENDPOINT}/handover`, { name: endpoint }, request, "repeatable", options);
+    return this.#call("POST", `${ENDPOINT}/handover`, { name: endpoint }, request, "repeatable", options);
   }
 
   /** Answers a turn. Each `index` is sent once. */
   reply(endpoint: string, request: turns.ReplyRequest, options?: CallOptions): Promise<schema.Message> {
-    return this.#routes.call("POST", `${ENDPOINT}/reply`, { name: endpoint }, request, "repeatable", options);
+    return this.#call("POST", `${ENDPOINT}/reply`, { name: endpoint }, request, "repeatable", options);
   }
 
   /** Returns the conversation of a turn as a model should see it. */
   context(endpoint: string, request: turns.ContextRequest, options?: CallOptions): Promise<turns.TurnContext> {
-    return this.#routes.call("POST", `${ENDPOINT}/context`, { name: endpoint }, request, "read", options);
+    return this.#call("POST", `${ENDPOINT}/context`, { name: endpoint }, request, "read", options);
   }
 
   /**
@@ -403,12 +405,12 @@ export class Hub extends HistoryMethods {
 
   /** Passes on the challenge with which a channel tests its hook, and returns the response. */
   async verifyHook(account: string, query: Readonly<Record<string, string>>): Promise<string> {
-    return this.#routes.text(`${hookPath(account)}?${new URLSearchParams(query).toString()}`);
+    return this.#text(`${hookPath(account)}?${new URLSearchParams(query).toString()}`);
   }
 
   /** Reports partitions, backlogs, caches, followers and the problems of delivery. */
   status(): Promise<Status> {
-    return this.#routes.get("/v1/status", {});
+    return this.#get("/v1/status", {});
   }
 
   /** Resolves if the hub is running (`livez`), ready (`readyz`) or able to write (`writez`). It is not retried. */
@@ -419,12 +421,16 @@ export class Hub extends HistoryMethods {
 
   /** Returns the metrics in Prometheus's text format. */
   metrics(): Promise<string> {
-    return this.#routes.text("/metrics");
+    return this.#text("/metrics");
   }
 
   /** Returns the OpenAPI document. */
   openapi(): Promise<Record<string, unknown>> {
-    return this.#routes.get("/openapi.json", {});
+    return this.#get("/openapi.json", {});
+  }
+
+  #text(path: string): Promise<string> {
+    return this.#remote.connection.call({ method: "GET", path, effect: "read" }, (response) => response.text());
   }
 }
 

@@ -6,37 +6,29 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Calls a route by its pattern, such as `/v1/accounts/{name}`, and the names to fill in. */
-export class Routes {
-  readonly #remote: RemoteBackend;
+// These functions take a route's pattern, such as `/v1/accounts/{name}`, and the names to fill in.
 
-  constructor(remote: RemoteBackend) {
-    this.#remote = remote;
-  }
+type Names = Record<string, string>;
 
-  text(path: string): Promise<string> {
-    return this.#remote.connection.call({ method: "GET", path, effect: "read" }, (response) => response.text());
-  }
+export type Get = <Result>(route: string, names: Names, query?: object, options?: CallOptions) => Promise<Result>;
 
-  async get<Result>(
-    route: string,
-    names: Record<string, string>,
-    query?: object,
-    options?: CallOptions,
-  ): Promise<Result> {
-    const path = pathOf(route, names, query);
-    return this.#remote.json({ method: "GET", path, effect: "read", signal: options?.signal });
-  }
+export const getAt =
+  (remote: RemoteBackend): Get =>
+  async (route, names, query, options) =>
+    remote.json({ method: "GET", path: pathOf(route, names, query), effect: "read", signal: options?.signal });
 
-  async call<Result>(
-    method: RemoteCall["method"],
-    route: string,
-    names: Record<string, string>,
-    request: object | undefined,
-    effect: RemoteCall["effect"],
-    { signal, waitMs }: Pick<RemoteCall, "signal" | "waitMs"> = {},
-  ): Promise<Result> {
+export type Call = <Result>(
+  method: RemoteCall["method"],
+  route: string,
+  names: Names,
+  request: object | undefined,
+  effect: RemoteCall["effect"],
+  options?: Pick<RemoteCall, "signal" | "waitMs">,
+) => Promise<Result>;
+
+export const callAt =
+  (remote: RemoteBackend): Call =>
+  async (method, route, names, request, effect, { signal, waitMs } = {}) => {
     const json = request && plainCopy("request", request);
-    return this.#remote.json({ method, path: pathOf(route, names), json, effect, signal, waitMs });
-  }
-}
+    return remote.json({ method, path: pathOf(route, names), json, effect, signal, waitMs });
+  };

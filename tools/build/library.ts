@@ -73,13 +73,26 @@ const disposalSymbols: Plugin = {
     code.replace(/\[(Symbol\.(?:asyncDispose|dispose))\]/g, (_, name: string) => `[${name} ?? Symbol.for("${name}")]`),
 };
 
+/** Matches the two statuses among the parameters, arguments and fields of the table's rows. */
+const STATUSES = /(?<=["'],)\s+\d{3},\s+\d+,?| http: number, grpc: number,|\s(?:http|grpc)(?:: \d+)?,/g;
+
+/** Only servers read the HTTP and gRPC statuses in the table of errors, so pages need not download them. */
+const withoutStatuses: Plugin = {
+  name: "without-statuses",
+  transform: (code, id) => (id.endsWith("common/errors.ts") ? code.replace(STATUSES, "") : code),
+  renderChunk(code) {
+    if (/\.(http|grpc)\b|: failed\(.*, \d/.test(code))
+      this.error("The client still has or reads an error's status. Correct the plugin without-statuses");
+  },
+};
+
 /** Bundles the hub's client for runtimes without the modules of Node.js, and returns the modules in it. */
 async function bundleForBrowsers(directory: string): Promise<string[]> {
   const { output } = await build({
     cwd: ROOT,
     input: "hub/client/browser.ts",
     platform: "browser",
-    plugins: [disposalSymbols],
+    plugins: [disposalSymbols, withoutStatuses],
     transform: { target: "es2022" },
     output: {
       file: join(ROOT, "dist", directory, "hub.browser.js"),

@@ -1,4 +1,5 @@
 import { formatInteger, size } from "../../../common/console/text/numbers.ts";
+import { utf8Length } from "../../../common/text/utf8.ts";
 import { fileRuleOf, standardTypeOf } from "../../connectors/file-rules.ts";
 import type { ReplyRules } from "../../history/model/schema.ts";
 
@@ -20,7 +21,7 @@ export interface Fitted {
 /** Returns a remark if the channel cannot take the text as one message. The reply then needs `split`. */
 export function splitRemarkOf(text: string, { text: rule }: ReplyRules): string | undefined {
   if (rule === undefined) return undefined;
-  const length = rule.unit === "bytes" ? new TextEncoder().encode(text).length : Array.from(text).length;
+  const length = rule.unit === "bytes" ? utf8Length(text) : Array.from(text).length;
   if (length <= rule.limit) return undefined;
   const [own, limit] = [formatInteger(length), formatInteger(rule.limit)];
   return `The text has ${own} ${rule.unit}, and this channel allows ${limit}. It will be sent as several messages.`;

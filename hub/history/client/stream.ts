@@ -1,13 +1,11 @@
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
+import { utf8Length } from "../../../common/text/utf8.ts";
 import type { Backend } from "../model/backend.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import { pause } from "../../../common/timers.ts";
 import type { Message, NewMessage } from "../model/schema.ts";
 
 export type Chunks = AsyncIterable<string> | Iterable<string>;
-
-const ENCODER = new TextEncoder();
-const bytesOf = (text: string): number => ENCODER.encode(text).length;
 
 /** Rejects a source of text that cannot be read. Call it before the message is opened. */
 export function checkChunks(chunks: unknown): void {
@@ -34,7 +32,7 @@ export async function pumpChunks(
   write: (delta: string, offset: number, isLast: boolean) => Promise<unknown>,
   { before = "", intervalMs = 0 }: PumpOptions = {},
 ): Promise<void> {
-  const state = { offset: bytesOf(before), text: "", endsInHalf: false, failure: undefined as Error | undefined };
+  const state = { offset: utf8Length(before), text: "", endsInHalf: false, failure: undefined as Error | undefined };
   const ended = new AbortController();
   let writing: Promise<void> | undefined;
   /** A chunk may end in the first half of a surrogate pair, which must wait for the second. */
@@ -43,7 +41,7 @@ export async function pumpChunks(
     const delta = state.text.slice(0, length).toWellFormed();
     state.text = state.text.slice(length);
     await write(delta, state.offset, isLast);
-    state.offset += bytesOf(delta);
+    state.offset += utf8Length(delta);
   };
   const drain = async (): Promise<void> => {
     try {

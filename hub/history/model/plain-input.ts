@@ -1,4 +1,5 @@
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
+import { utf8Length } from "../../../common/text/utf8.ts";
 import { CLIENT_LIMITS } from "./client-limits.ts";
 
 // The checks of input that need no schema. They run in browsers too.
@@ -8,8 +9,6 @@ import { CLIENT_LIMITS } from "./client-limits.ts";
  * other code has them, so validation need not copy them.
  */
 export const DECODED = new WeakSet<object>();
-
-const utf8Length = (text: string): number => new TextEncoder().encode(text).length;
 
 export const tooLarge = (message: string): ConcordError => new ConcordError("CONCORD_REQUEST_TOO_LARGE", message);
 

@@ -216,7 +216,7 @@ export class Person {
       const [key, known] = [this.existingKey, this.files];
       const { services, unconfirmedMerges } = this.partition;
       const names = await services.files.list(key);
-      if (this.files !== known || (this.isListed as boolean)) continue;
+      if (this.files !== known || this.isListed) continue;
       const expected = key.fileState?.files;
       const resolved = resolveFiles(names, unconfirmedMerges.namesOf(this.pseudonym, key.id), expected);
       // A later file is from a running flush, which adopts it when it is durable.
