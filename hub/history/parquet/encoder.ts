@@ -9,15 +9,19 @@ const IDLE_MS = 30_000;
 
 /**
  * The worker threads, shared by all histories in the process because they keep no state between jobs. Decoding has its
- * own thread, so that a flush never waits for a query.
+ * own thread, so that a flush never waits for a query. A long search uses a second one.
  */
-const threads: { encode?: Encoder | undefined; decode?: Encoder | undefined } = {};
-type Task = keyof typeof threads;
+const threads: Partial<Record<Task, Encoder | undefined>> = {};
+type Task = "encode" | "decode" | "search";
 
 /** Runs a rewrite in a worker thread, which starts on demand and never keeps an idle program alive. */
 export const rewriteInWorker = (rewrite: Rewrite): Promise<Rewritten> => run({ rewrite }) as Promise<Rewritten>;
 export const convertInWorker = (convert: Conversion): Promise<Uint8Array> => run({ convert }) as Promise<Uint8Array>;
-export const selectInWorker = (select: Select): Promise<Selected> => run({ select }, "decode") as Promise<Selected>;
+
+export function selectInWorker(select: Select): Promise<Selected> {
+  const isBehind = select.selection.search !== undefined && (threads.decode?.load ?? 0) > (threads.search?.load ?? 0);
+  return run({ select }, isBehind ? "search" : "decode") as Promise<Selected>;
+}
 
 const run = (job: Job, task: Task = "encode"): Promise<unknown> => (threads[task] ??= new Encoder(task)).run(job);
 
@@ -38,6 +42,10 @@ class Encoder {
     this.#worker.on("message", (response: WorkerResponse) => this.#waiting.get(response.number)?.(response));
     this.#worker.on("error", ({ message }: Error) => this.#stop(message));
     this.#worker.on("exit", () => this.#stop("the worker thread exited"));
+  }
+
+  get load(): number {
+    return this.#waiting.size;
   }
 
   async run(job: Job): Promise<unknown> {

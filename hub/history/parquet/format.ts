@@ -31,6 +31,21 @@ export function readSummary(end: Buffer, name: string, key: KeyObject): Summary 
   return new Summary(summary, format);
 }
 
+/**
+ * Decrypts a block's payload without the summary and the signature, which take a third of the time of a small file.
+ * Returns undefined if the block has no valid payload.
+ */
+export function frameAt(
+  file: ArrayBuffer,
+  metadata: FileMetaData,
+  number: number,
+  name: string,
+  key: KeyObject,
+): Buffer | undefined {
+  const first = readColumns(groupOf(file, metadata, number), ["encrypted"])["encrypted"]?.[0];
+  return first instanceof Uint8Array ? decryptBytes(key, blockPurpose(name, number), first) : undefined;
+}
+
 /** A whole file in memory. Blocks are decoded when they are first read, and a message's JSON when it is asked for. */
 export class ParquetFile {
   readonly bytes: ArrayBuffer;

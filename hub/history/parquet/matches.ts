@@ -1,7 +1,10 @@
+import { parquetMetadata } from "hyparquet";
 import { folded, wordsIn } from "../../../common/text/words.ts";
 import type { Message, MessageMatch } from "../model/schema.ts";
+import { checkChecksum } from "./footer.ts";
+import { arrayBufferOf, frameAt, ParquetFile } from "./format.ts";
 import { wholeText } from "./payload.ts";
-import { blocksTouching, damageOf, linesOf, openFile, type Select, type Selected, tailOf } from "./select.ts";
+import { blocksTouching, bytesOf, damageOf, linesOf, type Select, type Selected, tailOf } from "./select.ts";
 
 // Finds the messages that match a search in the files of many people. It runs in a worker thread.
 
@@ -32,13 +35,18 @@ export async function selectMatches({ stretches, selection }: Select): Promise<S
     for (const file of stretch.files.toReversed()) {
       if (room === 0) break;
       try {
-        const opened = openFile(file, stretch);
-        for (const block of blocksTouching(opened.metadata, selection).reverse()) {
+        const bytes = bytesOf(file);
+        checkChecksum(bytes);
+        const buffer = arrayBufferOf(bytes);
+        const metadata = parquetMetadata(buffer);
+        let opened: ParquetFile | undefined;
+        for (const block of blocksTouching(metadata, selection).reverse()) {
           if (room === 0) break;
-          // Most blocks are ruled out without decoding their columns.
-          const { payload } = await opened.stored(block);
-          if (payload === undefined || search.mayMatch(wholeText(payload)))
-            take((await linesOf(opened, block, stretch, selection)).split("\n"));
+          // Most blocks are ruled out by their payload alone.
+          const frame = frameAt(buffer, metadata, block, file.name, stretch.key);
+          if (frame !== undefined && !search.mayMatch(wholeText(frame))) continue;
+          opened ??= new ParquetFile(bytes, file.name, stretch.key);
+          take((await linesOf(opened, block, stretch, selection)).split("\n"));
         }
       } catch (error) {
         return damageOf(stretch.name, file.name, error);

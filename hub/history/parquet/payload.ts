@@ -1,6 +1,6 @@
 import { isoTime } from "../../../common/text/iso-time.ts";
 import type { Message } from "../model/schema.ts";
-import { decompress } from "./compression.ts";
+import { decompress, DECOMPRESSED_BYTES_MAX, decompressUpTo } from "./compression.ts";
 
 // A payload is the part of a block of messages that format 2 compresses and then encrypts. It has the text of each
 // message, then each sender, and then each template. A template is the message's JSON with a NUL character in place of
@@ -86,9 +86,10 @@ export function encodePayload(entries: readonly Entry[]): Buffer {
 }
 
 /** Returns all values of a payload as one text, separated by spaces. */
-export function wholeText({ frame, bytes: size }: CompressedPayload): string {
-  const bytes = decompress(frame, size);
-  for (let at = 0; at < size; at += 1) if ((bytes[at] ?? 0) >= ABSENT) bytes[at] = 0x20;
+export function wholeText(frame: Uint8Array): string {
+  // The default chunk is several times the size of most payloads.
+  const bytes = decompressUpTo(frame, DECOMPRESSED_BYTES_MAX, 2048 + 4 * frame.length);
+  for (let at = 0; at < bytes.length; at += 1) if ((bytes[at] ?? 0) >= ABSENT) bytes[at] = 0x20;
   return bytes.toString();
 }
 

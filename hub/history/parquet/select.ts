@@ -73,7 +73,7 @@ export async function select({ stretches, selection }: Select): Promise<Selected
         break;
       }
       try {
-        const opened = openFile(file, stretch);
+        const opened = new ParquetFile(bytesOf(file), file.name, stretch.key);
         for (const block of blocksTouching(opened.metadata, selection))
           lines += await linesOf(opened, block, stretch, selection);
       } catch (error) {
@@ -86,8 +86,8 @@ export async function select({ stretches, selection }: Select): Promise<Selected
   return { lines, rest };
 }
 
-export const openFile = ({ name, content }: Stretch["files"][number], { key }: Stretch): ParquetFile =>
-  new ParquetFile(typeof content === "string" ? readFileSync(content) : Buffer.from(content), name, key);
+export const bytesOf = ({ content }: Stretch["files"][number]): Buffer =>
+  typeof content === "string" ? readFileSync(content) : Buffer.from(content);
 
 /** Returns the result for a file that cannot be decoded. */
 export function damageOf(name: string, file: string, error: unknown): Selected {
