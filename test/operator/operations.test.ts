@@ -106,7 +106,9 @@ describe("operations on a cluster", () => {
 
     fake.patchCluster("issued", { spec: { storage: { retentionPolicy: { whenDeleted: "Delete" } } } });
     await fake.until("an owner", () => fake.get("/secrets", name)?.metadata["ownerReferences"] !== undefined);
-    await fake.ready("issued");
+    // The PVC gets its owner in a step of its own, during which the cluster stays Ready.
+    const claims = () => fake.server.storage.list("/persistentvolumeclaims");
+    await fake.until("the PVC's owner", () => claims().every(({ metadata }) => "ownerReferences" in metadata));
     fake.delete("concord.io/concordclusters", "issued");
     await fake.until("the issued CA to be deleted", () => fake.get("/secrets", name) === undefined);
   });

@@ -215,8 +215,9 @@ export class Person {
     while (!this.isListed) {
       const [key, known] = [this.existingKey, this.files];
       const { services, unconfirmedMerges } = this.partition;
+      const isOutdated = (): boolean => this.files !== known || this.isListed;
       const names = await services.files.list(key);
-      if (this.files !== known || this.isListed) continue;
+      if (isOutdated()) continue;
       const expected = key.fileState?.files;
       const resolved = resolveFiles(names, unconfirmedMerges.namesOf(this.pseudonym, key.id), expected);
       // A later file is from a running flush, which adopts it when it is durable.

@@ -86,12 +86,11 @@ export class Slab {
 
   copyTo(address: number, length: number, target: Uint8Array, at: number): void {
     if (length === 0) return;
-    const { bytes, buffer, source } = this.#chunk(address);
+    const { bytes, buffer } = this.#chunk(address);
     const offset = offsetOf(address);
     // A native call costs more than a short loop.
-    if (length <= COPY_LOOP_MAX) for (let i = 0; i < length; i += 1) target[at + i] = bytes[offset + i] as number;
-    else if (at % 8 === 0) target.set(new Uint8Array(buffer, offset, length), at);
-    else source.copy(target, at, offset, offset + length);
+    if (length > COPY_LOOP_MAX) target.set(new Uint8Array(buffer, offset, length), at);
+    else for (let i = 0; i < length; i += 1) target[at + i] = bytes[offset + i] as number;
   }
 
   /** Returns the block's chunk (see `offsetOf`), for loops that must not allocate. Valid until the next change. */
@@ -167,7 +166,6 @@ export class Slab {
     this.#chunks[index] = {
       bytes,
       buffer: bytes.buffer,
-      source: Buffer.from(bytes.buffer),
       words: new Uint32Array(bytes.buffer, 0, bytes.length >>> 2),
       sizeClass,
       blockBytes: SIZES[sizeClass] as number,
@@ -207,8 +205,6 @@ interface Chunk {
   readonly bytes: Uint8Array;
   /** Caches `bytes.buffer`, whose getter calls into the engine. */
   readonly buffer: ArrayBufferLike;
-  /** The same bytes. `set` would copy from shared memory to an unaligned position byte by byte. */
-  readonly source: Buffer;
   readonly words: Uint32Array;
   readonly sizeClass: number;
   readonly blockBytes: number;
