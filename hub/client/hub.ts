@@ -184,7 +184,7 @@ export class Hub extends HistoryMethods {
     return this.#call("POST", "/v1/export", {}, { people, partial: options?.partial }, "read", options);
   }
 
-  /** Returns the people whose messages contain all words of `search`. Pass its `cursor` to the next call to go on. */
+  /** Returns the people whose messages contain all words of `search`. Pass its `cursor` to continue the search. */
   searchMessages(request: schema.MessageSearch, options?: CallOptions): Promise<schema.SearchResult> {
     return this.#get("/v1/search", {}, request, options);
   }

@@ -11,7 +11,7 @@ const everything = (value: boolean): Permissions => ({
   ...{ agent: value, readAdmin: value, writeAdmin: value },
 });
 
-/** What the user may do. The console offers nothing until that is known. */
+/** The permissions of the user. The console offers nothing until they are known. */
 export const may = signal(everything(false));
 
 /** A hub of 0.4.0 does not tell, nor does a person's token. The console then offers everything, and shows denials. */

@@ -6,9 +6,9 @@ export const moves: Signal<number> = signal(0);
 /**
  * Keeps the widget's element in the page and usable, whatever the page's router and dialogs do.
  *
- * @param onEnter - called when the focus moves into the widget
+ * @param onTurn - called when the focus moves into the widget, and when the visitor uses anything else
  */
-export function keepInPage(host: HTMLElement, root: HTMLElement, onEnter: () => void): void {
+export function keepInPage(host: HTMLElement, root: HTMLElement, onTurn: (isInside: boolean) => void): void {
   /** The page's modal dialogs, in the order in which they opened. */
   const modals = new Set<Element>();
   const observer = new MutationObserver(place);
@@ -34,7 +34,7 @@ export function keepInPage(host: HTMLElement, root: HTMLElement, onEnter: () => 
   const onFocus = (event: FocusEvent): void => {
     const path = event.composedPath();
     const isInside = path.includes(host);
-    if (isInside && event.type === "focusin") onEnter();
+    if (event.type === "focusin") onTurn(isInside);
     const leavesDialog = event.relatedTarget === host && (event.target as Element).closest("[role$=dialog]") !== null;
     // A focus trap, such as Bootstrap's, would take the focus back.
     if (isInside || (event.type === "focusout" && leavesDialog)) event.stopPropagation();
@@ -47,6 +47,9 @@ export function keepInPage(host: HTMLElement, root: HTMLElement, onEnter: () => 
     queueMicrotask(place);
   };
   for (const type of ["focus", "focusin", "focusout"] as const) addEventListener(type, onFocus, true);
+  // Not every click moves the focus, and the focus also disappears when a phone's keyboard closes.
+  addEventListener("pointerdown", (event) => event.composedPath().includes(host) || onTurn(false), true);
+  addEventListener("blur", () => onTurn(false));
   // Keep key events from the page, whose shortcuts cannot detect that the visitor is typing in a shadow tree.
   for (const type of ["keydown", "keypress", "keyup"]) root.addEventListener(type, (event) => event.stopPropagation());
   // A dialog often closes after a click that is not on its content.

@@ -3,7 +3,7 @@ import { effect } from "@preact/signals";
 import { render } from "preact";
 import { installApi } from "./api.ts";
 import { keepInPage } from "./host.ts";
-import { session, startSession } from "./page.ts";
+import { leave, session, startSession } from "./page.ts";
 import { language, position, setting } from "./settings.ts";
 import styles from "./widget.css?inline";
 import { Widget } from "./widget.tsx";
@@ -49,8 +49,11 @@ function mount(): void {
       root.style.setProperty("--top", this.scale === 1 ? `${this.offsetTop}px` : null);
       root.style.setProperty("--height", this.scale === 1 ? `${this.height}px` : null);
     });
-  // Without a snapshot, the check of the opening is still running.
-  keepInPage(host, root, () => session.isOpen.value && session.snapshot.value && session.recheck());
+  keepInPage(host, root, (isInside) => {
+    if (!isInside) leave();
+    // Without a snapshot, the check of the opening is still running.
+    else if (session.isOpen.value && session.snapshot.value) session.enter();
+  });
   startSession();
   render(<Widget />, root);
 }

@@ -55,14 +55,21 @@ export const session: Session = new Session({
   warn: (problem, cause) => console.warn(problem, cause),
 });
 
+/** Nobody can sign in while the browser is offline. */
+export function leave(): void {
+  if (navigator.onLine) session.leave();
+}
+
 export function startSession(): void {
   tabs.onmessage = ({ data }) => session.hear(String(data));
   addEventListener("pagehide", () => session.stop());
   addEventListener("pageshow", (event) => event.persisted && session.start());
   // Someone else may have signed in whenever the visitor has been elsewhere.
-  document.addEventListener("visibilitychange", () => document.hidden || session.recheck());
+  document.addEventListener("visibilitychange", () => (document.hidden ? leave() : session.recheck()));
+  addEventListener("online", () => session.recheck());
   (window as { navigation?: EventTarget }).navigation?.addEventListener("currententrychange", (event) => {
     if ((event as { navigationType?: string }).navigationType === "push") session.recheck();
   });
   session.start();
+  if (!document.hasFocus()) leave();
 }

@@ -1,4 +1,5 @@
 import { batch, computed, type ReadonlySignal, type Signal, signal } from "@preact/signals";
+import { ignore } from "../../common/concurrency.ts";
 import { pause } from "../../common/timers.ts";
 import { backoffMs, withJitter } from "../../common/timing.ts";
 import type { Chat, ChatMessage, ChatSnapshot, Hub, TokenFunction } from "../client/browser.ts";
@@ -9,7 +10,7 @@ import { type Check, FORGOTTEN, TIMEOUT_MS, Visitor } from "./visitor.ts";
 /** Shorter interruptions, such as the one after each renewal of the token, are not shown. */
 const OFFLINE_AFTER_MS = 2500;
 
-/** What a session needs from its page. */
+/** The services that a page provides to its session. */
 export interface Page {
   readonly conversation: string;
   readonly isOpenAtFirst: boolean;
@@ -56,6 +57,8 @@ export class Session {
   readonly #checked = signal(0);
   /** Until this check has succeeded, another visitor may be looking, so all older content is hidden. */
   readonly #hiddenUntil = signal(1);
+  /** The first check since the page load or the visitor's return. While they are elsewhere, anyone may sign in. */
+  readonly #arrival = signal(Infinity);
   /** The number of unread answers at the last check. */
   readonly #checkedUnread = signal(0);
   /** The messages that have been passed to the current chat. */
@@ -69,6 +72,9 @@ export class Session {
   readonly snapshot: ReadonlySignal<ChatSnapshot | undefined> = computed(() =>
     this.#checked.value < this.#hiddenUntil.value ? undefined : this.#snapshot.value,
   );
+
+  /** Whether no check has succeeded since the visitor's arrival. What they write is then kept only while they stay. */
+  readonly isAnonymous: ReadonlySignal<boolean> = computed(() => this.#checked.value < this.#arrival.value);
 
   readonly messages: ReadonlySignal<ChatMessage[]> = computed(() => {
     const known = this.snapshot.value?.messages ?? [];
@@ -99,8 +105,8 @@ export class Session {
   /** Runs when the page is shown. It connects if the chat is open, or has been used and may have unread answers. */
   start(): void {
     if (this.#isRunning) return;
-    // Such texts were written before any token, and someone else may have signed in since.
-    if (this.#person.value === "" && this.unsent.discardBefore(Infinity)) this.notice.value = ["discarded"];
+    this.#discardAnonymous();
+    this.#arrival.value = this.#visitor.currentCheck;
     this.#hide();
     if (this.isOpen.value || this.#seen.value !== "") this.#check();
   }
@@ -109,8 +115,21 @@ export class Session {
     if (this.isOpen.value) return;
     this.start();
     this.#hide();
-    this.#check();
+    this.enter();
     this.isOpen.value = true;
+  }
+
+  /** Checks the visitor who has turned to the widget. */
+  enter(): void {
+    if (this.#arrival.value === Infinity) this.#arrival.value = this.#visitor.currentCheck;
+    this.#check();
+  }
+
+  /** Runs when the visitor turns to something else. A running check can still identify them, but no later one. */
+  leave(): void {
+    this.#arrival.value = Infinity;
+    if (!this.unsent.hasAnonymous) return;
+    void this.#visitor.latest.catch(ignore).then(() => this.#isRunning && this.#discardAnonymous());
   }
 
   /** Checks the visitor at a moment at which they may have changed. With `mustHide`, nothing is shown meanwhile. */
@@ -123,7 +142,8 @@ export class Session {
   /** Replaces the draft. The check at its start records who is writing it. */
   write(text: string, files = this.unsent.files.value): void {
     this.notice.value = undefined;
-    if (this.unsent.write(text, files, this.#visitor.currentCheck)) this.#check();
+    const isNew = this.unsent.write(text, files, this.#visitor.currentCheck, this.isAnonymous.value);
+    if (isNew || this.#arrival.value === Infinity) this.enter();
   }
 
   /** Sends the draft, or the text of a button, once a check has confirmed its writer. */
@@ -162,6 +182,7 @@ export class Session {
     this.#snapshot.value = undefined;
     this.unsent.dropHiddenFiles();
     this.#isRunning = false;
+    this.#arrival.value = Infinity;
     this.#failures = 0;
     this.#visitor.forget();
     this.#disconnect();
@@ -173,9 +194,14 @@ export class Session {
     batch(() => {
       this.stop();
       this.#forgetBefore(Infinity);
+      this.unsent.identify();
       this.#person.value = this.#seen.value = "";
       this.isOpen.value = false;
     });
+  }
+
+  #discardAnonymous(): void {
+    if (this.unsent.discardAnonymous()) this.notice.value = ["discarded"];
   }
 
   #hide(): void {
@@ -205,6 +231,7 @@ export class Session {
     const before = this.#person.value;
     if (check.isMixed === true) this.#forgetBefore(number + 1);
     else if (person !== before && before !== "") this.#forgetBefore(number);
+    this.unsent.identify();
     this.#person.value = person;
     if (person !== before) this.#page.tell(person);
     this.#checked.value = number;

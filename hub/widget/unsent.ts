@@ -9,10 +9,13 @@ export type Stored = <Value>(area: "localStorage" | "sessionStorage", name: stri
 
 const UNSTORED = { person: "", conversation: "", position: 0, changed: 0, role: "user", status: "sending" } as const;
 
+/** Stands for the draft among the ids of messages. */
+const DRAFT = "";
+
 const joined = (first: string, second: string): string => [first, second].filter(Boolean).join("\n");
 
 /**
- * What has been written in a tab, and is not stored yet. Each piece has the number of the check at its start, which
+ * The drafts and messages of a tab that are not stored. Each piece has the number of the check at its start, which
  * tells who wrote it. The pieces of an earlier page load have the number 0.
  */
 export class Unsent {
@@ -23,6 +26,8 @@ export class Unsent {
   /** A draft that is kept out of the text box until its writer is confirmed. */
   readonly #hiddenDraft: Signal<string>;
   #hiddenFiles: File[] = [];
+  /** The pieces whose writer no check has identified yet. */
+  readonly #anonymous: Signal<string[]>;
   /** The checks at which each message was started and submitted. */
   readonly #checks = new WeakMap<Written, { started: number; submitted: number }>();
 
@@ -30,10 +35,16 @@ export class Unsent {
     this.draft = stored("sessionStorage", "draft", "");
     this.#hiddenDraft = stored("sessionStorage", "hidden draft", "");
     this.outbox = stored<Written[]>("sessionStorage", "outbox", []);
+    this.#anonymous = stored<string[]>("sessionStorage", "anonymous", []);
+  }
+
+  get hasAnonymous(): boolean {
+    return this.#anonymous.value.length > 0;
   }
 
   /** Replaces the draft, and returns whether that has started a new one. */
-  write(text: string, files: File[], check: number): boolean {
+  write(text: string, files: File[], check: number, isAnonymous: boolean): boolean {
+    if (isAnonymous) this.#markAnonymous(DRAFT);
     const isNew = this.draft.value === "" && this.files.value.length === 0 && (text !== "" || files.length > 0);
     if (isNew) this.#draftCheck = check;
     this.#setDraft(text, files);
@@ -47,11 +58,14 @@ export class Unsent {
     const written = { ...content, id, time: new Date().toISOString(), text: content.text.toWellFormed() };
     this.#checks.set(written, { started: button ? 0 : this.#draftCheck, submitted: check });
     this.outbox.value = [...this.outbox.value, written];
-    if (button === undefined) this.#setDraft("", []);
+    if (button !== undefined) return;
+    this.#markAnonymous(id, DRAFT);
+    this.#setDraft("", []);
   }
 
   takeBack(id: string): void {
     const { text = "", files = [] } = this.outbox.value.find((each) => each.id === id) ?? {};
+    this.#markAnonymous(DRAFT, id);
     this.#prepend(
       text,
       files.filter((file) => file instanceof File),
@@ -91,6 +105,24 @@ export class Unsent {
     return this.outbox.value.length < length;
   }
 
+  /** Records that a check has identified the writer of every piece. */
+  identify(): void {
+    if (this.hasAnonymous) this.#anonymous.value = [];
+  }
+
+  /** Discards the pieces without a known writer, and returns whether that included a message. */
+  discardAnonymous(): boolean {
+    const { length } = this.outbox.value;
+    this.remove((id) => this.#anonymous.value.includes(id));
+    if (this.#anonymous.value.includes(DRAFT)) {
+      this.#setDraft("", []);
+      this.#hiddenDraft.value = "";
+      this.dropHiddenFiles();
+    }
+    this.identify();
+    return this.outbox.value.length < length;
+  }
+
   /** Returns whether a message that was started before a check has been submitted just before it. */
   isWaitingFor(check: number): boolean {
     return this.outbox.value
@@ -108,6 +140,12 @@ export class Unsent {
     return this.outbox.value
       .filter((each) => this.#checksOf(each).started >= check)
       .map((each) => ({ ...UNSTORED, ...each, files: each.files.map(({ name }) => ({ name })) }));
+  }
+
+  /** Marks a piece as anonymous. With `source`, it does so only if that piece is anonymous. */
+  #markAnonymous(id: string, source?: string): void {
+    const ids = this.#anonymous.value;
+    if (!ids.includes(id) && (source === undefined || ids.includes(source))) this.#anonymous.value = [...ids, id];
   }
 
   #checksOf(written: Written): { started: number; submitted: number } {

@@ -33,6 +33,8 @@ export class Visitor {
   nextCheck = 1;
   /** The running check, or else the next one. A check that waits for its turn could start after the visitor has left. */
   currentCheck = 1;
+  /** The check that has started last. */
+  latest: Promise<unknown> = Promise.resolve();
   readonly #issue: TokenFunction;
   readonly #onCheck: (check: Check) => void;
   #last: Check | undefined;
@@ -51,7 +53,7 @@ export class Visitor {
   /** Resolves with the result of the check `nextCheck`. */
   check(): Promise<Check> {
     const { signal } = this.#cancellation;
-    this.#waiting ??= this.#queue.then(() => this.#run(signal));
+    this.#waiting ??= this.#queue.then(() => (this.latest = this.#run(signal)));
     this.#queue = this.#waiting.catch(ignore);
     return this.#waiting;
   }

@@ -52,6 +52,12 @@ function closeOnEscape(event: KeyboardEvent): void {
   close();
 }
 
+function status(): string | undefined {
+  if (notice.value) return say(...notice.value);
+  if (isOffline.value) return say(session.isAnonymous.value && navigator.onLine ? "stay" : "offline");
+  return undefined;
+}
+
 function Log(): VNode {
   const log = useRef<HTMLDivElement>(null);
   const all = messages.value;
@@ -120,11 +126,7 @@ export function Widget(): VNode | null {
         <button class="round" aria-label={say("close")} onClick={close} children={<Icon name="close" />} />
       </div>
       <Log />
-      <p
-        role="status"
-        dir="auto"
-        children={notice.value ? say(...notice.value) : isOffline.value ? say("offline") : undefined}
-      />
+      <p role="status" dir="auto" children={status()} />
       <Composer />
     </dialog>
   );

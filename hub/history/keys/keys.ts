@@ -27,7 +27,7 @@ export interface FileState {
   readonly index?: FileIndex | undefined;
 }
 
-/** What an append must know about a person's files, so that it needs no request to the bucket. */
+/** The facts about a person's files with which an append needs no request to the bucket. */
 export interface FileIndex {
   /** See `FileStates.era`. An index from another era is ignored. */
   readonly era: number;

@@ -135,7 +135,7 @@ const ReplyWindow = Type.Object({
   advice: text("That step as a sentence."),
 });
 
-/** What a channel accepts as an agent's reply to one person. A rule that the channel lacks is absent. */
+/** A channel's rules for an agent's reply to one person. A rule that the channel lacks is absent. */
 export const ReplyRules = Type.Object({
   text: optional(
     Type.Object({

@@ -16,7 +16,7 @@ import { type Change, JOURNAL_PURPOSE, type JournalRecord, rowFrom, STOPPED, Tai
 
 const NO_ACTIVITY = { messages: 0, changed: 0 } as const;
 const NO_TEXT = { offset: 0, text: "" } as const;
-/** A tail with more than this is no longer that of a mere recipient. */
+/** A person with a larger tail has done more than receive a campaign. */
 const BULK_TAIL = { rows: 8, bytes: 16 * 1024 } as const;
 
 /**
@@ -60,7 +60,7 @@ export class Person {
   /** The caller of the latest write. Its share of space also pays for what follows, such as statuses and copies. */
   payer: string | undefined;
   isLoaded = false;
-  /** What the person is loaded from, if they wait for a flush. */
+  /** The records from which the person is loaded, if they wait for a flush. */
   #dormant: Dormant | undefined;
   #needsAfterFlush: Person["needs"];
   #snapshotted = 0;
@@ -119,7 +119,7 @@ export class Person {
     );
   }
 
-  /** Returns a small replacement for a mere recipient, or for a person who could not be loaded. */
+  /** Returns a small replacement for a campaign's recipient, or for a person who could not be loaded. */
   shrink(): Dormant {
     if (this.#dormant !== undefined) return this.#dormant;
     const { needs, files, isListed, tail, activity, payer } = this;

@@ -238,6 +238,29 @@ test("widget: nothing of a visitor reaches the next, with or without a sign-out,
   }
 });
 
+test("widget: what someone writes while the token route fails is sent only if they stay", async () => {
+  const page = await opened("jo");
+  await write(page, "Hello");
+  await sees(page.locator(".complete"), "Hello");
+  const signIn = async (person: string) => {
+    await page.getByRole("heading", { name: "Nordlys Outdoor" }).click();
+    shops.route.person = person;
+  };
+  shops.route.fail = (response) => response.writeHead(502).end();
+  await write(page, "From Jo");
+  await signIn("kim");
+  await write(page, "From Kim");
+  await field(page, "Message").fill("Kim's draft");
+  await sees(notice(page), "stay in the chat");
+  await signIn("jo");
+  await sees(notice(page), "Please write it again.");
+  expect(await page.getByRole("dialog").ariaSnapshot()).not.toContain("Kim");
+  await write(page, "Jo again");
+  shops.route.fail = undefined;
+  await field(page, "Message").fill("A draft starts a check");
+  await expect.poll(() => storedTexts("jo")).toEqual(["Hello", "From Jo", "Jo again"]);
+});
+
 test("widget: a token route that recognizes nobody still gives a chat for one page load", async () => {
   const page = await shops.tab(await openProfile(), "plain", "");
   let count = 0;

@@ -3,6 +3,7 @@ import { effect, signal } from "@preact/signals";
 import type { Message, PersonToken } from "../../../hub/client/index.ts";
 import { Session } from "../../../hub/widget/session.ts";
 import { Prng } from "../../support/prng.ts";
+import { until } from "../../support/wait.ts";
 import type { Shop } from "./shop.ts";
 import type { Event, Events } from "./step.ts";
 import { type Human, HUMANS, type Note, pathOf, Violation } from "./world.ts";
@@ -17,10 +18,6 @@ interface Tab {
   readonly storage: Map<string, string>;
   /** The human who has last opened the chat or loaded the page. Until then, the screen stays as it was left. */
   viewer: Human;
-  /** The human of the tab's last token. */
-  known?: Human | undefined;
-  /** Someone else than `known` has written here while no token could be got. Only a sign-out protects that text. */
-  hasUnknownWriter: boolean;
 }
 
 class Browser {
@@ -35,7 +32,7 @@ class Browser {
   constructor(shop: Shop, human: Human) {
     this.#shop = shop;
     this.human = human;
-    this.tabs = [0, 1].map(() => ({ storage: new Map(), viewer: human, hasUnknownWriter: false }) as Tab);
+    this.tabs = [0, 1].map(() => ({ storage: new Map(), viewer: human }) as Tab);
     for (const tab of this.tabs) this.load(tab);
   }
 
@@ -45,7 +42,7 @@ class Browser {
     tab.session = new Session({
       conversation: CONVERSATION,
       isOpenAtFirst: false,
-      token: () => this.#token(tab),
+      token: () => this.#token(),
       connect: (token) => this.#shop.site.product.connect({ url: this.#shop.site.url, token }),
       stored: (area, name, initial) => {
         const storage = area === "localStorage" ? this.#storage : tab.storage;
@@ -60,7 +57,7 @@ class Browser {
   }
 
   /** The shop's route takes the visitor from the cookie of the request. */
-  async #token(tab: Tab): Promise<PersonToken> {
+  async #token(): Promise<PersonToken> {
     const { human } = this;
     if (this.isRouteDown) throw new Error("The token route is down");
     this.requests.push(human);
@@ -68,7 +65,6 @@ class Browser {
       verbs: ["read", "post"],
     });
     this.requests.splice(this.requests.indexOf(human), 1);
-    tab.known = human;
     return body;
   }
 
@@ -114,9 +110,8 @@ const shareBrowser: Event = async (shop, step) => {
   function write(tab: Tab): Note {
     const [{ session }, note] = [tab, newNote()];
     if (!session.isOpen.value) open(tab);
-    // The widget checks when the focus enters it.
-    else if (tab.viewer !== browser.human) session.recheck();
-    tab.hasUnknownWriter ||= browser.isRouteDown && tab.known !== browser.human;
+    // A click into the text box moves the focus there.
+    else if (session.snapshot.value) session.enter();
     const files = random.chance(0.2) ? [new File(["a"], newNote().mark)] : [];
     session.write(`${session.unsent.draft.value} ${note.mark}`, [...session.unsent.files.value, ...files]);
     return note;
@@ -124,17 +119,20 @@ const shareBrowser: Event = async (shop, step) => {
 
   async function changeVisitor(tab: Tab, signsOut: boolean): Promise<void> {
     // A visit takes longer than a request for a token, although the visitor may leave during one.
-    while (browser.requests.some((human) => human !== browser.human)) await sleep(1);
+    await until(() => browser.requests.every((human) => human === browser.human), { intervalMs: 1 });
+    await nextTurn();
+    // Signing in takes a click outside the widget.
+    for (const { session } of browser.tabs) session.leave();
     await nextTurn();
     browser.human = humans.find((each) => each !== browser.human)!;
     // Whoever returns finds the screen as the other has left it.
     for (const each of browser.tabs) each.viewer = humans.find((other) => other !== browser.human)!;
-    if (!signsOut && !browser.tabs.some(({ hasUnknownWriter }) => hasUnknownWriter)) return;
+    if (!signsOut) return;
     tab.session.signOut();
     await nextTurn();
     shop.count("sign out of the widget");
     for (const each of browser.tabs) {
-      Object.assign(each, { known: undefined, hasUnknownWriter: false, viewer: browser.human });
+      each.viewer = browser.human;
       const left = world.notesIn([...each.storage.values(), JSON.stringify(each.session.messages.value)].join());
       if (left.length > 0 || each.session.unread.value > 0)
         throw new Violation("stranger", "a sign-out leaves something in a tab", left[0]?.mark ?? "An unread count");
@@ -159,6 +157,7 @@ const shareBrowser: Event = async (shop, step) => {
       await browser.settle();
       note.state = "stored";
     },
+    "clicks on the page": ({ session }) => session.leave(),
     leaves: (tab) => changeVisitor(tab, false),
     "signs out": (tab) => changeVisitor(tab, true),
     "sees the token route fail or recover"() {
