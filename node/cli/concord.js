@@ -34,8 +34,7 @@ async function run() {
   // libuv reads this when it first needs a thread. With the default of 4, DNS lookups could delay a disk sync.
   process.env.UV_THREADPOOL_SIZE ??= "16";
   const program = programFor(process.argv.slice(2));
-  // A hub keeps V8's default, which depends on the memory. Its requests live longer, so a larger size copies fewer.
-  if (program !== "hub") limitYoungGeneration();
+  limitYoungGeneration();
   // Node.js abandons an address after 250 ms, which is less than the round trip of a slow link.
   if (!hasNodeFlag("network-family-autoselection-attempt-timeout"))
     builtin("node:net").setDefaultAutoSelectFamilyAttemptTimeout(ADDRESS_MS);

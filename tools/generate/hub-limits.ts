@@ -114,7 +114,7 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
         bound: `${bytesText(PRESSURE_MAX * JOURNAL_BYTES)}, or the changes of ${countText(PRESSURE_MAX * WAITING_PEOPLE)} people`,
         beyond:
           `Bulk messages add ${bytesText(DORMANCY.journalBytes)}, and ${countText(PRESSURE_MAX * DORMANCY.people)} people. ` +
-          "The limit is lower if the store or its disk has little space. " +
+          "The limit is lower if the memory, the store or its disk has little space. " +
           "Each partition has an equal share. Further writes wait for a flush, and those of people with several waiting " +
           "changes wait a little earlier. While flushes fail, they are rejected with `CONCORD_UNHEALTHY`.",
         metrics: ["concord_hub_journal_bytes", "concord_hub_waiting_people"],

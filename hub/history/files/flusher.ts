@@ -3,6 +3,7 @@ import { ConcordError } from "../../../common/errors.ts";
 import { flush } from "./flush.ts";
 import type { Groups } from "../partition/groups.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
+import { stepSlice } from "../../load/time-slices.ts";
 import { isDamaged } from "../parquet/files.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { FlushControl, LoadedPeople } from "../partition/loaded-people.ts";
@@ -74,6 +75,8 @@ export class Flusher implements FlushControl {
     await Promise.allSettled(
       this.#people.numbers.map(async (number) => {
         const partition = await this.#people.running(number);
+        const slice = stepSlice("flushes");
+        if (slice !== undefined) await slice;
         this.#scheduleDue(partition, nowMs, oldestMs);
         this.#relieve(partition);
         partition.renew(nowMs);
@@ -158,10 +161,20 @@ export class Flusher implements FlushControl {
     const { failures } = this.#flushesOf(partition);
     // Those who are queued already count too, so each partition has an equal share of the queue.
     let room = BULK.queued / this.#people.services.hubs.ownership.claims.size;
-    for (const person of partition.retaining) {
+    for (const person of failures.size > 0 ? partition.retaining : this.#mayBeDue(partition, nowMs)) {
       if (!this.#isDue(person, nowMs, oldestMs) && !failures.has(person.pseudonym)) continue;
       const isBulk = person instanceof Dormant || person.isMereRecipient;
       if (!isBulk || (room -= 1) >= 0) this.#schedule(partition, person.pseudonym, isBulk ? this.#bulk : this.#due);
+    }
+  }
+
+  /** Leaves out the dormant people from the first one on who has not waited long enough, because they can be many. */
+  *#mayBeDue(partition: Partition, nowMs: number): Generator<Person | Dormant> {
+    yield* partition.retainingAwake;
+    for (const person of partition.retaining) {
+      if (!(person instanceof Dormant)) continue;
+      if (Math.abs(nowMs - person.needs.timeMs) < this.#people.services.settings.flushAfterMs) return;
+      yield person;
     }
   }
 

@@ -1,4 +1,5 @@
 import type { JournalPoint } from "../../journal/writer.ts";
+import { fitted } from "../../load/memory.ts";
 import type { Activity, FileState } from "../keys/keys.ts";
 import type { Message } from "../model/schema.ts";
 import { fileNamed, type StoredFile } from "../parquet/layout.ts";
@@ -14,6 +15,9 @@ export const DORMANCY = {
   journalBytesOfPerson: 4096,
   journalBytes: 224 * 1024 * 1024,
 };
+
+/** The limit falls with the square of the memory, because a small hub needs most of its memory for everything else. */
+export const dormantPeopleMax = (): number => fitted(fitted(DORMANCY.people));
 
 /** The oldest journal entry that a person needs, and when that need began. */
 export interface Need extends JournalPoint {

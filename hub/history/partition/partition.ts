@@ -14,7 +14,7 @@ import { probeWrites } from "../../load/space.ts";
 import type { AnyFeedItem, JournalListener } from "./listeners.ts";
 import { UnconfirmedMerges } from "./unconfirmed-merges.ts";
 import { ignore, Mutex } from "../../../common/concurrency.ts";
-import { DORMANCY, Dormant, type RecoveredRecord } from "./dormant.ts";
+import { DORMANCY, Dormant, dormantPeopleMax, type RecoveredRecord } from "./dormant.ts";
 import { Person } from "./person.ts";
 import { feedPositionOf, holdForFeed, partitionName, putStart, startOf } from "./positions.ts";
 import { ReadAhead } from "./read-ahead.ts";
@@ -78,7 +78,7 @@ export class Partition {
     this.newBytes = end.offset;
     const { ownership } = services.hubs;
     const expected = Math.ceil(ownership.partitions / Math.max(1, ownership.hubs().length));
-    this.#idle = new LRUCache({ max: Math.ceil(IDLE_PEOPLE / expected) });
+    this.#idle = new LRUCache({ max: Math.ceil(fitted(IDLE_PEOPLE) / expected) });
     this.#resting = new LRUCache({
       max: Math.ceil(fitted(DORMANCY.loadedPeople) / expected),
       dispose: (person, _, reason) => {
@@ -164,6 +164,13 @@ export class Partition {
     return this.#retaining.values();
   }
 
+  /** Those of `retaining` who are not dormant, in any order. */
+  get retainingAwake(): Person[] {
+    return [...this.#active.values(), ...this.#resting.values()].filter(({ pseudonym }) =>
+      this.#retaining.has(pseudonym),
+    );
+  }
+
   get retainingPeople(): number {
     return this.#retaining.size;
   }
@@ -176,7 +183,7 @@ export class Partition {
 
   /** Above 1, the first people in `pressing` must be flushed early. */
   get pressure(): number {
-    const byDormant = (this.#dormant / fitted(DORMANCY.people)) * this.services.hubs.ownership.claims.size;
+    const byDormant = (this.#dormant / dormantPeopleMax()) * this.services.hubs.ownership.claims.size;
     return Math.max(this.#loadedPressure, byDormant, this.journalPressure);
   }
 
@@ -300,7 +307,8 @@ export class Partition {
   trim(): Promise<void> {
     return this.#trimming.run(async () => {
       let before = this.writer.durableEnd.at;
-      for (const { needs } of this.retaining) before = Math.min(before, needs?.at ?? before);
+      for (const { needs } of this.retaining)
+        if ((before = Math.min(before, needs?.at ?? before)) <= this.#trimmed) break;
       if (!this.isRunning) return;
       // Trimming makes room in a full store, so it cannot wait for the file states there.
       const isSaved = await this.fileStates.saveUnlessFull();
