@@ -12,7 +12,7 @@ export async function wasInternational(person: Person, address: string): Promise
   person.assertWriting();
   const { changed } = person.tail;
   const known = person.activity.number;
-  if (known?.address === address && known.changed === changed) return known.isInternational;
+  if (known?.changed === changed && (known.address ?? address) === address) return known.isInternational;
   let [searched, isInternational] = [0, false];
   for await (const row of newestRows(person, changed)) {
     const message = messageOf(row);

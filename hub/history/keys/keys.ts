@@ -71,8 +71,11 @@ export interface Activity {
   agentReply?: (Stamp & { readonly conversation: string }) | undefined;
   /** The position of a human's latest reply. It is recorded only while the handling has `askedMs`. */
   answered?: number | undefined;
-  /** Whether the recent messages show that an address has its country code. It is valid only as of `changed`. */
-  number?: { readonly address: string; readonly isInternational: boolean; readonly changed: number } | undefined;
+  /**
+   * Whether the recent messages show that an address has its country code. Without `address`, no message shows that for
+   * any. It is valid only as of `changed`.
+   */
+  number?: { readonly address?: string; readonly isInternational: boolean; readonly changed: number } | undefined;
 }
 
 /** One side of a link. It names the other history, and is valid only if that history links back. */

@@ -92,7 +92,8 @@ export function applyChange(activity: Activity, message: Message, key: PersonKey
   const { position, changed, status } = message;
   activity.receivedMs ??= activity.stale === undefined ? (activity.lastMs ?? 0) : Date.now();
   if (message.direction === "in") activity.receivedMs = Math.max(activity.receivedMs, Date.parse(message.time));
-  activity.number = numberAfter(message, activity.number);
+  const isEmpty = activity.stale === undefined && activity.messages === 0 && activity.unread === undefined;
+  activity.number = numberAfter(message, isEmpty ? { isInternational: false, changed: changed - 1 } : activity.number);
   if (activity.stale === "all") return;
   if (position === changed) {
     // Releases up to 0.4.0 started waits without recording their conversation.

@@ -53,6 +53,26 @@ test("a send to an inactive person and a message from them only write a file", a
   expect((await rig.history("shop:7")).map(({ text }) => text)).toEqual(["Hello", "Offer", "Thanks"]);
 });
 
+test("the first send to a number whose history came from the API only writes a file", async () => {
+  const rig = await TestDelivery.open();
+  await rig.engine.append("shop:7", [{ text: "An imported message" }]);
+  await expect
+    .poll(
+      async () =>
+        (await rig.engine.runner.read(rig.engine.pseudonymOf("shop:7"), (it) => it)).partition.hasCurrentActivities,
+    )
+    .toBe(true);
+  await rig.engine.flush();
+  await rig.restart();
+  const account = rig.delivery.accounts.require("shop");
+  Object.assign(account, { connector: { ...account.connector, isInternational: (to) => to.startsWith("+") } });
+  const requests = await requestsOf(rig.storage, async () => {
+    await rig.reached("sent", await rig.send("7", "Offer"));
+    await rig.engine.flush();
+  });
+  expect(requests).toEqual(["write"]);
+});
+
 test("a repeated id is found, and a read lists the files first", async () => {
   await using rig = await withFiles("a", "b");
   await rig.restart();
