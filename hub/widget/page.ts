@@ -60,16 +60,23 @@ export function leave(): void {
   if (navigator.onLine) session.leave();
 }
 
+function leaveUnlessFocused(): void {
+  if (!document.hasFocus()) leave();
+}
+
 export function startSession(): void {
   tabs.onmessage = ({ data }) => session.hear(String(data));
   addEventListener("pagehide", () => session.stop());
   addEventListener("pageshow", (event) => event.persisted && session.start());
   // Someone else may have signed in whenever the visitor has been elsewhere.
   document.addEventListener("visibilitychange", () => (document.hidden ? leave() : session.recheck()));
-  addEventListener("online", () => session.recheck());
+  addEventListener("online", () => {
+    session.recheck();
+    setTimeout(leaveUnlessFocused);
+  });
   (window as { navigation?: EventTarget }).navigation?.addEventListener("currententrychange", (event) => {
     if ((event as { navigationType?: string }).navigationType === "push") session.recheck();
   });
   session.start();
-  if (!document.hasFocus()) leave();
+  leaveUnlessFocused();
 }

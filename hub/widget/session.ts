@@ -244,7 +244,7 @@ export class Session {
 
   /** Drops the last person's chat, and what was written before a check that has found someone else. */
   #forgetBefore(check: number): void {
-    // The next visitor is told only about a message that they have just tried to send.
+    // The next visitor is told only about a message that they have tried to send themselves.
     const wasSending = this.unsent.isWaitingFor(check);
     this.unsent.discardBefore(check);
     this.notice.value = wasSending ? ["discarded"] : undefined;

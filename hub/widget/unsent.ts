@@ -123,11 +123,12 @@ export class Unsent {
     return this.outbox.value.length < length;
   }
 
-  /** Returns whether a message that was started before a check has been submitted just before it. */
+  /** Returns whether the present visitor has submitted a message that was started before a check. */
   isWaitingFor(check: number): boolean {
-    return this.outbox.value
-      .map((each) => this.#checksOf(each))
-      .some((at) => at.submitted === check && at.started < check);
+    return this.outbox.value.some((each) => {
+      const { started, submitted } = this.#checksOf(each);
+      return started < check && (submitted === check || this.#anonymous.value.includes(each.id));
+    });
   }
 
   /** Returns the messages that may be sent after a check has succeeded. */

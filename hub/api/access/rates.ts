@@ -4,7 +4,7 @@ import type { Hubs } from "../../cluster/hubs.ts";
 import { within } from "../../../common/timers.ts";
 
 /** The timeout for the hub that keeps a key's counter. After it, this hub counts locally, which bounds the delay. */
-const OWNER_MS = 500;
+export const RATE_OWNER = { timeoutMs: 500 };
 
 /** Names a limit in its error, and in the call that counts a request at another hub. */
 type RateName = "--person-rate" | "--user-rate" | "--total-rate" | "sign-in attempts";
@@ -21,7 +21,8 @@ export class Rate {
     this.#limiter = perMinute ? new RateLimiterMemory({ points: perMinute, duration: 60 }) : undefined;
     if (hubs?.isShared !== true) return;
     const consume = hubs.atOwner(`count ${flag}`, (key: string) => this.#consume(key), { waitMs: 0 });
-    this.#countAtOwner = (key) => within(OWNER_MS, consume(hubs.partitionOfName(key), key)).catch(() => undefined);
+    this.#countAtOwner = (key) =>
+      within(RATE_OWNER.timeoutMs, consume(hubs.partitionOfName(key), key)).catch(() => undefined);
   }
 
   /**

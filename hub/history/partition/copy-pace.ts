@@ -9,12 +9,12 @@ import { startOf } from "./positions.ts";
 
 /** After this many bytes of copies in one period, large copies wait until the earlier ones have been flushed. */
 const BUDGET_BYTES = fitted(48 * 1024 * 1024);
-/** An embedded store compacts by itself after this time. */
-const PERIOD_MS = 20_000;
-/**
- * The longest that copies wait for a flush. The limit prevents a deadlock, because the flush may be waiting for them.
- */
-const FLUSH_WAIT_MS = 5000;
+export const COPY_PACE = {
+  /** An embedded store compacts by itself after this time. */
+  periodMs: 20_000,
+  /** The longest that copies wait for a flush. It prevents a deadlock, because the flush may be waiting for them. */
+  flushWaitMs: 5000,
+};
 const TRIM_WAIT_MS = 2000;
 const TRIM_POLL_MS = 25;
 
@@ -37,7 +37,7 @@ export class CopyPace {
 
   /** Resolves when these copies may be made. Small ones wait only while the budget is far exceeded. */
   async admit(bytes: number, isLarge: boolean): Promise<void> {
-    if (performance.now() - this.#sinceMs > PERIOD_MS) this.#restart();
+    if (performance.now() - this.#sinceMs > COPY_PACE.periodMs) this.#restart();
     while (this.#bytes >= BUDGET_BYTES) {
       this.#relief ??= this.#relieve().finally(() => (this.#relief = undefined));
       if (!isLarge && this.#bytes < 2 * BUDGET_BYTES) break;
@@ -67,7 +67,7 @@ export class CopyPace {
   async #flush(partition: Partition): Promise<void> {
     const people = [...partition.retaining].filter(({ tail }) => tail.copies.length === 0);
     await within(
-      FLUSH_WAIT_MS,
+      COPY_PACE.flushWaitMs,
       mapInParallel(people, ({ pseudonym }) => this.#flusher().flush({ partition, pseudonym })),
     );
   }

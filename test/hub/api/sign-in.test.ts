@@ -8,6 +8,7 @@ import { ignore } from "../../../common/concurrency.ts";
 import type { Audit } from "../../../hub/api/access/audit.ts";
 import type { ConcordError } from "../../../common/errors.ts";
 import { clientAddress, networkOf } from "../../../hub/api/access/client-address.ts";
+import { RATE_OWNER } from "../../../hub/api/access/rates.ts";
 import { ATTEMPTS_PER_MINUTE, SignIns } from "../../../hub/api/access/sign-ins.ts";
 import { Users } from "../../../hub/api/access/users.ts";
 import { listOf } from "../../../hub/delivery/http/addresses.ts";
@@ -153,6 +154,7 @@ test("a member of 0.3.0 checks no password for the hub", async () => {
 });
 
 test("several hubs share the limit", async () => {
+  using _patience = vi.spyOn(RATE_OWNER, "timeoutMs", "get").mockReturnValue(60_000);
   const cluster = await HubCluster.open();
   const hubs = [await cluster.join(), await cluster.join()];
   const signIns = hubs.map(({ access }) => access.signIns);

@@ -1,4 +1,5 @@
 import { expect, test, vi } from "vitest";
+import { RATE_OWNER } from "../../../hub/api/access/rates.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { MockEndpoint } from "../delivery/endpoint-mock.ts";
@@ -142,6 +143,7 @@ test("a channel's request for a pause applies at every hub, until the account is
 });
 
 test("a rate limit applies across all hubs", async () => {
+  using _patience = vi.spyOn(RATE_OWNER, "timeoutMs", "get").mockReturnValue(60_000);
   const { a, b } = await twoHubs({}, { access: { totalRate: 4 } });
   const statuses = [];
   for (const hub of [a, b, a, b, a, b]) statuses.push((await hub.call("GET /v1/people")).status);

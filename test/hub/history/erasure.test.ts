@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { openEngine } from "../../../hub/history/open.ts";
+import { COPY_PACE } from "../../../hub/history/partition/copy-pace.ts";
 import { Concord } from "../../../node/index.ts";
 import { TestHistory } from "../../support/hub/history.ts";
 import { piecesOfFolder } from "./traces.ts";
@@ -136,6 +137,9 @@ test("the retention removes people without messages, but not while they have an 
 });
 
 test("a large batch reaches every member in order, while the journal stays small", async () => {
+  // On a slow machine, either time would pass and renew the budget.
+  using _period = vi.spyOn(COPY_PACE, "periodMs", "get").mockReturnValue(600_000);
+  using _wait = vi.spyOn(COPY_PACE, "flushWaitMs", "get").mockReturnValue(600_000);
   await using rig = await TestHistory.open({ partitions: 16 });
   const { engine } = rig;
   const copyTo = Array.from({ length: 40 }, (_, at) => `member-${at}`);

@@ -169,7 +169,13 @@ export class Run implements AsyncDisposable {
   }
 
   async erase(person: string): Promise<void> {
+    const faults = this.rig.faults.length;
     await this.attempt((engine) => engine.erase(person));
+    // An erasure that is finished in the background would also redact later messages, which are dated before it.
+    if (this.rig.faults.length > faults) {
+      await this.rig.calm();
+      await this.attempt((engine) => engine.finishErasures());
+    }
     for (const follower of this.#followers.filter(({ name }) => name === person)) {
       if (this.model.of(person).exists) await this.attempt((engine) => follower.expectErasure(engine));
       follower.disconnect();
