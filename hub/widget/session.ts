@@ -1,5 +1,4 @@
 import { batch, computed, type ReadonlySignal, type Signal, signal } from "@preact/signals";
-import { ignore } from "../../common/concurrency.ts";
 import { pause } from "../../common/timers.ts";
 import { backoffMs, withJitter } from "../../common/timing.ts";
 import type { Chat, ChatMessage, ChatSnapshot, Hub, TokenFunction } from "../client/browser.ts";
@@ -106,7 +105,7 @@ export class Session {
   start(): void {
     if (this.#isRunning) return;
     this.#discardAnonymous();
-    this.#arrival.value = this.#visitor.currentCheck;
+    this.#arrival.value = this.#visitor.nextCheck;
     this.#hide();
     if (this.isOpen.value || this.#seen.value !== "") this.#check();
   }
@@ -121,15 +120,17 @@ export class Session {
 
   /** Checks the visitor who has turned to the widget. */
   enter(): void {
-    if (this.#arrival.value === Infinity) this.#arrival.value = this.#visitor.currentCheck;
+    if (this.#arrival.value === Infinity) this.#arrival.value = this.#visitor.nextCheck;
     this.#check();
   }
 
-  /** Runs when the visitor turns to something else. A running check can still identify them, but no later one. */
+  /** Runs when the visitor turns to something else. Only a check that has started since their arrival identifies them. */
   leave(): void {
+    const arrival = this.#arrival.value;
     this.#arrival.value = Infinity;
-    if (!this.unsent.hasAnonymous) return;
-    void this.#visitor.latest.catch(ignore).then(() => this.#isRunning && this.#discardAnonymous());
+    if (arrival === Infinity || !this.unsent.hasAnonymous) return;
+    if (arrival === this.#visitor.nextCheck) this.#discardAnonymous();
+    else this.#visitor.latest.catch((error: unknown) => error !== FORGOTTEN && this.#discardAnonymous());
   }
 
   /** Checks the visitor at a moment at which they may have changed. With `mustHide`, nothing is shown meanwhile. */
@@ -142,8 +143,9 @@ export class Session {
   /** Replaces the draft. The check at its start records who is writing it. */
   write(text: string, files = this.unsent.files.value): void {
     this.notice.value = undefined;
-    const isNew = this.unsent.write(text, files, this.#visitor.currentCheck, this.isAnonymous.value);
-    if (isNew || this.#arrival.value === Infinity) this.enter();
+    if (this.#arrival.value === Infinity) this.enter();
+    if (this.isAnonymous.value) this.unsent.markAnonymous(this.#arrival.value);
+    if (this.unsent.write(text, files, this.#visitor.currentCheck)) this.#check();
   }
 
   /** Sends the draft, or the text of a button, once a check has confirmed its writer. */
@@ -194,7 +196,7 @@ export class Session {
     batch(() => {
       this.stop();
       this.#forgetBefore(Infinity);
-      this.unsent.identify();
+      this.unsent.discardAnonymous();
       this.#person.value = this.#seen.value = "";
       this.isOpen.value = false;
     });
@@ -231,7 +233,7 @@ export class Session {
     const before = this.#person.value;
     if (check.isMixed === true) this.#forgetBefore(number + 1);
     else if (person !== before && before !== "") this.#forgetBefore(number);
-    this.unsent.identify();
+    this.unsent.identify(number);
     this.#person.value = person;
     if (person !== before) this.#page.tell(person);
     this.#checked.value = number;

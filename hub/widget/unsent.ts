@@ -26,8 +26,8 @@ export class Unsent {
   /** A draft that is kept out of the text box until its writer is confirmed. */
   readonly #hiddenDraft: Signal<string>;
   #hiddenFiles: File[] = [];
-  /** The pieces whose writer no check has identified yet. */
-  readonly #anonymous: Signal<string[]>;
+  /** The pieces whose writer is not identified yet, each with the first check that can do so. */
+  readonly #anonymous: Signal<Record<string, number>>;
   /** The checks at which each message was started and submitted. */
   readonly #checks = new WeakMap<Written, { started: number; submitted: number }>();
 
@@ -35,16 +35,15 @@ export class Unsent {
     this.draft = stored("sessionStorage", "draft", "");
     this.#hiddenDraft = stored("sessionStorage", "hidden draft", "");
     this.outbox = stored<Written[]>("sessionStorage", "outbox", []);
-    this.#anonymous = stored<string[]>("sessionStorage", "anonymous", []);
+    this.#anonymous = stored<Record<string, number>>("sessionStorage", "anonymous", {});
   }
 
   get hasAnonymous(): boolean {
-    return this.#anonymous.value.length > 0;
+    return Object.keys(this.#anonymous.value).length > 0;
   }
 
   /** Replaces the draft, and returns whether that has started a new one. */
-  write(text: string, files: File[], check: number, isAnonymous: boolean): boolean {
-    if (isAnonymous) this.#markAnonymous(DRAFT);
+  write(text: string, files: File[], check: number): boolean {
     const isNew = this.draft.value === "" && this.files.value.length === 0 && (text !== "" || files.length > 0);
     if (isNew) this.#draftCheck = check;
     this.#setDraft(text, files);
@@ -59,13 +58,13 @@ export class Unsent {
     this.#checks.set(written, { started: button ? 0 : this.#draftCheck, submitted: check });
     this.outbox.value = [...this.outbox.value, written];
     if (button !== undefined) return;
-    this.#markAnonymous(id, DRAFT);
+    this.markAnonymous(this.#anonymous.value[DRAFT], id);
     this.#setDraft("", []);
   }
 
   takeBack(id: string): void {
     const { text = "", files = [] } = this.outbox.value.find((each) => each.id === id) ?? {};
-    this.#markAnonymous(DRAFT, id);
+    this.markAnonymous(this.#anonymous.value[id]);
     this.#prepend(
       text,
       files.filter((file) => file instanceof File),
@@ -105,21 +104,27 @@ export class Unsent {
     return this.outbox.value.length < length;
   }
 
-  /** Records that a check has identified the writer of every piece. */
-  identify(): void {
-    if (this.hasAnonymous) this.#anonymous.value = [];
+  /** Records that no check before this one identifies the writer of the draft, or of a message. */
+  markAnonymous(check = 0, id: string = DRAFT): void {
+    if (check > (this.#anonymous.value[id] ?? 0)) this.#anonymous.value = { ...this.#anonymous.value, [id]: check };
+  }
+
+  /** Records that a check has succeeded. */
+  identify(check: number): void {
+    if (!this.hasAnonymous) return;
+    this.#anonymous.value = Object.fromEntries(Object.entries(this.#anonymous.value).filter(([, at]) => at > check));
   }
 
   /** Discards the pieces without a known writer, and returns whether that included a message. */
   discardAnonymous(): boolean {
     const { length } = this.outbox.value;
-    this.remove((id) => this.#anonymous.value.includes(id));
-    if (this.#anonymous.value.includes(DRAFT)) {
+    this.remove((id) => id in this.#anonymous.value);
+    if (DRAFT in this.#anonymous.value) {
       this.#setDraft("", []);
       this.#hiddenDraft.value = "";
       this.dropHiddenFiles();
     }
-    this.identify();
+    this.identify(Infinity);
     return this.outbox.value.length < length;
   }
 
@@ -127,7 +132,7 @@ export class Unsent {
   isWaitingFor(check: number): boolean {
     return this.outbox.value.some((each) => {
       const { started, submitted } = this.#checksOf(each);
-      return started < check && (submitted === check || this.#anonymous.value.includes(each.id));
+      return started < check && (submitted === check || each.id in this.#anonymous.value);
     });
   }
 
@@ -141,12 +146,6 @@ export class Unsent {
     return this.outbox.value
       .filter((each) => this.#checksOf(each).started >= check)
       .map((each) => ({ ...UNSTORED, ...each, files: each.files.map(({ name }) => ({ name })) }));
-  }
-
-  /** Marks a piece as anonymous. With `source`, it does so only if that piece is anonymous. */
-  #markAnonymous(id: string, source?: string): void {
-    const ids = this.#anonymous.value;
-    if (!ids.includes(id) && (source === undefined || ids.includes(source))) this.#anonymous.value = [...ids, id];
   }
 
   #checksOf(written: Written): { started: number; submitted: number } {

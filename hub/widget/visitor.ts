@@ -100,8 +100,9 @@ export class Visitor {
     const isUnrecognized = second.person !== first.person;
     if (isUnrecognized && this.#isUnrecognized && last !== undefined)
       return { ...last, number: first.number, isMixed: false };
-    const isMixed = isUnrecognized && (await ask().catch(() => second)).person === second.person;
+    const third = isUnrecognized ? await ask().catch(() => second) : second;
+    const isMixed = isUnrecognized && [first.person, second.person].includes(third.person);
     this.#isUnrecognized = isUnrecognized && !isMixed;
-    return { ...second, isMixed };
+    return { ...third, isMixed };
   }
 }
