@@ -124,7 +124,7 @@ export class Session {
     this.#check();
   }
 
-  /** Runs when the visitor turns to something else. Only a check that has started since their arrival identifies them. */
+  /** Runs when the visitor turns to something else. Only a check that started since their arrival identifies them. */
   leave(): void {
     const arrival = this.#arrival.value;
     this.#arrival.value = Infinity;

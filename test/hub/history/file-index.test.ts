@@ -65,7 +65,7 @@ test("the first send to a number whose history came from the API only writes a f
   await rig.engine.flush();
   await rig.restart();
   const account = rig.delivery.accounts.require("shop");
-  Object.assign(account, { connector: { ...account.connector, isInternational: (to) => to.startsWith("+") } });
+  Object.assign(account, { connector: { ...account.connector, isInternational: (to: string) => to.startsWith("+") } });
   const requests = await requestsOf(rig.storage, async () => {
     await rig.reached("sent", await rig.send("7", "Offer"));
     await rig.engine.flush();
