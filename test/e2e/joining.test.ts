@@ -97,7 +97,10 @@ scenario(
       await pollFor("a pod in place of the lost one", 90_000, async () => (await pods()).length === 4);
       const after = await settled(3, node);
       expect(after.clusterId).toBe(before.clusterId);
-      expect(after.departures.at(-1)).toMatchObject({ id: before.memberId, reason: "silent" });
+      // Kubernetes may have stopped another pod too, which only its events show.
+      const events = await here("get", "events", "--sort-by=.lastTimestamp", "--field-selector=reason!=Unhealthy");
+      const story = `${JSON.stringify(after.departures)}\n${events}`;
+      expect(after.departures.at(-1), story).toMatchObject({ id: before.memberId, reason: "silent" });
     });
   },
 );

@@ -168,7 +168,7 @@ export class Flusher implements FlushControl {
     }
   }
 
-  /** Leaves out the dormant people from the first one on who has not waited long enough, because they can be many. */
+  /** Yields the people who may be due. The dormant ones are in order, so the first that is too recent ends the scan. */
   *#mayBeDue(partition: Partition, nowMs: number): Generator<Person | Dormant> {
     yield* partition.retainingAwake;
     for (const person of partition.retaining) {
