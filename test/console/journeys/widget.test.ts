@@ -218,6 +218,8 @@ test("widget: nothing of a visitor reaches the next, with or without a sign-out,
   shops.route.person = "gus";
   await call(page, "open()");
   expect(await page.getByRole("dialog").ariaSnapshot()).not.toMatch(/Main|card/);
+  // The message then arrives while the other tab is connecting.
+  await expect.poll(() => page.evaluate(() => Object.values(sessionStorage).join())).toContain('"gus"');
   await write(page, "Cancel my order");
   await sees(log(other), "Cancel my order");
   for (const each of [page, other]) expect(await each.getByRole("dialog").ariaSnapshot()).not.toMatch(/Main|card/);

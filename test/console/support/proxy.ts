@@ -26,7 +26,9 @@ export function proxyBelow(prefix: string, { url: member }: { url: string }, aut
   return server.on("upgrade", ({ url = "", headers }, browser) => {
     const passed = httpRequest(member, { path: url.slice(prefix.length), headers }).end();
     passed.on("error", () => browser.destroy());
-    passed.on("upgrade", (response, socket) => {
+    passed.on("upgrade", (response, socket, early) => {
+      // The first frames can arrive in the same packet as the response.
+      socket.unshift(early);
       const lines = Object.entries(response.headers).map(([name, value]) => `${name}: ${String(value)}\r\n`);
       browser.write(`HTTP/1.1 101 Switching Protocols\r\n${lines.join("")}\r\n`);
       pipeline(browser, socket, browser, () => undefined);
