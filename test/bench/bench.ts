@@ -14,7 +14,7 @@ import { MEMBERS } from "./measurement.ts";
 import { plot } from "./plot.ts";
 import { PROTECTIONS, startEtcdWithTls, startSecured } from "./secured.ts";
 import { startCheckout, startConcord, startEtcd, type Subject } from "./subjects.ts";
-import { fdatasyncMs } from "./system.ts";
+import { fdatasyncMs, profilerFlags } from "./system.ts";
 
 // `npm run bench`: compares three Concord members with three etcd members on the same machine and disk, with fsync.
 
@@ -100,7 +100,7 @@ console.log(
 function clustersFor(kind: string): Starts {
   const tls = kind === "tls";
   const concord = async (): Promise<Subject> => {
-    if (values.profile !== undefined) process.env["NODE_OPTIONS"] = `--cpu-prof --cpu-prof-dir=${values.profile}`;
+    if (values.profile !== undefined) process.env["NODE_OPTIONS"] = profilerFlags(values.profile);
     const subject = await (tls ? startSecured(MEMBERS, "tls") : startConcord(MEMBERS));
     delete process.env["NODE_OPTIONS"];
     return subject;

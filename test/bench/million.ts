@@ -6,6 +6,7 @@ import { etcdBinary, positiveInteger, report } from "./command-line.ts";
 import { oneAtATime } from "./isolation.ts";
 import { MEMBERS, VALUE_BYTES } from "./measurement.ts";
 import { startConcord, startEtcd, type Subject } from "./subjects.ts";
+import { profilerFlags } from "./system.ts";
 
 // Stores a million keys in Concord, and then in etcd if it is installed. Measures the memory, the duration of each
 // operation on all keys, and how long it delays other clients. The exit status is 1 if a figure misses its target.
@@ -49,7 +50,7 @@ for (const [at, step] of concord.steps.entries()) {
 }
 
 function startProfiled(): Promise<Subject> {
-  if (values.profile !== undefined) process.env["NODE_OPTIONS"] = `--cpu-prof --cpu-prof-dir=${values.profile}`;
+  if (values.profile !== undefined) process.env["NODE_OPTIONS"] = profilerFlags(values.profile);
   return startConcord(MEMBERS);
 }
 

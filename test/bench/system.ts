@@ -64,3 +64,7 @@ export function fdatasyncMs(directory: string): number {
     rmSync(path, { force: true });
   }
 }
+
+/** At the default interval, the profiler alone keeps three members so busy that they never count as idle. */
+export const profilerFlags = (directory: string): string =>
+  `--cpu-prof --cpu-prof-interval=4000 --cpu-prof-dir=${directory}`;
