@@ -228,8 +228,8 @@ function tuneCollector(): Disposable {
   return setInterval(() => {
     const isScarce = process.memoryUsage.rss() > MEMORY_BYTES / 2;
     const old = getHeapSpaceStatistics().find(({ space_name }) => space_name === "old_space");
-    // 0 lets V8 choose the growth, which is small while it optimizes for size.
-    const percent = isScarce || MEMORY_BYTES < 2 ** 30 ? 0 : heapGrowthPercent(old?.space_used_size ?? 0);
+    // V8's own choice while it optimizes for size is so small that full collections would run without a pause.
+    const percent = heapGrowthPercent(old?.space_used_size ?? 0, isScarce ? MEMORY_BYTES / 16 : undefined);
     const flags = `--${isScarce ? "" : "no-"}optimize-for-size --heap-growing-percent=${percent}`;
     if (flags !== applied) setFlagsFromString((applied = flags));
   }, HEAP_CHECK_MS).unref();

@@ -24,13 +24,12 @@ import {
   PARALLEL_TURNS,
 } from "../../hub/delivery/webhooks/webhooks.ts";
 import { QUEUE_BYTES as ALL_PEOPLE_QUEUE_BYTES } from "../../hub/history/follow/broadcast.ts";
-import { PRESSURE_MAX } from "../../hub/history/files/flusher.ts";
 import { QUEUE_BYTES as PERSON_QUEUE_BYTES } from "../../hub/history/follow/follower.ts";
 import { LIMITS } from "../../hub/history/model/limits.ts";
 import { DECOMPRESSED_BYTES_MAX } from "../../hub/history/parquet/compression.ts";
 import { DEFAULT_LIMIT } from "../../hub/history/partition/pages.ts";
 import { DORMANCY } from "../../hub/history/partition/dormant.ts";
-import { JOURNAL_BYTES, WAITING_PEOPLE } from "../../hub/history/partition/partition.ts";
+import { JOURNAL_BYTES, PRESSURE_MAX, WAITING_PEOPLE } from "../../hub/history/partition/partition.ts";
 import { ATTRIBUTES_BYTES } from "../../hub/history/people/directory.ts";
 import { ALL_LIMITS } from "../../hub/history/sql/joint.ts";
 import { DEFAULT_LIMITS as SQL_LIMITS } from "../../hub/history/sql/runner.ts";
@@ -113,7 +112,7 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
         what: "Changes that wait for a flush, at each hub",
         bound: `${bytesText(PRESSURE_MAX * JOURNAL_BYTES)}, or the changes of ${countText(PRESSURE_MAX * WAITING_PEOPLE)} people`,
         beyond:
-          `Bulk messages add ${bytesText(DORMANCY.journalBytes)}, and ${countText(PRESSURE_MAX * DORMANCY.people)} people. ` +
+          `Bulk messages add ${bytesText(DORMANCY.journalBytes)}, and ${countText(Math.round(DORMANCY.overshoot * DORMANCY.people))} people. ` +
           "The limit is lower if the memory, the store or its disk has little space. " +
           "Each partition has an equal share. Further writes wait for a flush, and those of people with several waiting " +
           "changes wait a little earlier. While flushes fail, they are rejected with `CONCORD_UNHEALTHY`.",

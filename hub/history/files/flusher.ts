@@ -5,7 +5,7 @@ import type { Groups } from "../partition/groups.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import { stepSlice } from "../../load/time-slices.ts";
 import { isDamaged } from "../parquet/files.ts";
-import type { Partition } from "../partition/partition.ts";
+import { BULK_PRESSURE_MAX, type Partition, PRESSURE_MAX } from "../partition/partition.ts";
 import type { FlushControl, LoadedPeople } from "../partition/loaded-people.ts";
 import { Dormant } from "../partition/dormant.ts";
 import type { Person } from "../partition/person.ts";
@@ -26,10 +26,8 @@ const PARALLEL_FLUSHES = 8;
 const BULK = { parallel: 8, parallelInBucket: 32, queued: 4096 } as const;
 /** After a failure, a flush keeps its slot this long, which bounds the attempts while the storage is down. */
 const RETRY_MS = 1000;
-/** At this pressure, writers wait for flushes. */
-export const PRESSURE_MAX = 2;
-/** Bulk writes, and people with this many unflushed bytes, wait at this lower pressure to leave room for others. */
-const BUSY = { bytes: 4096, pressureMax: 0.75 * PRESSURE_MAX } as const;
+/** A person with this many unflushed bytes is busy. */
+const BUSY_BYTES = 4096;
 /** Up to these limits, the writes of other people pass while one person waits for a flush. */
 const BYSTANDER = { pressureMax: 4 * PRESSURE_MAX, peopleMax: 1000 } as const;
 /** Writers that do not wait for each sync wait when this much of a partition is not durable. */
@@ -89,7 +87,7 @@ export class Flusher implements FlushControl {
   isBehind(partition: Partition, pseudonym?: string): boolean {
     const { writer } = partition;
     return (
-      writer.offset - writer.durableEnd.offset > UNSYNCED_BYTES || partition.pressureFor(pseudonym) >= BUSY.pressureMax
+      writer.offset - writer.durableEnd.offset > UNSYNCED_BYTES || partition.pressureFor(pseudonym) >= BULK_PRESSURE_MAX
     );
   }
 
@@ -97,7 +95,7 @@ export class Flusher implements FlushControl {
   async admit(partition: Partition, pseudonym?: string, isBulk = false): Promise<void> {
     const { writer } = partition;
     if (writer.offset - writer.durableEnd.offset > UNSYNCED_BYTES) await writer.durable.catch(ignore);
-    while (partition.isRunning && partition.pressureFor(pseudonym) >= BUSY.pressureMax) {
+    while (partition.isRunning && partition.pressureFor(pseudonym) >= BULK_PRESSURE_MAX) {
       this.#relieve(partition);
       const flushes = this.#flushesOf(partition);
       const [oldest] = partition.pressing;
@@ -284,7 +282,7 @@ const bytesOf = ({ tail }: Person | Dormant): number =>
 
 function isBusy({ tail }: Person): boolean {
   let bytes = 0;
-  for (const { json } of tail.rows.values()) if ((bytes += json.length) >= BUSY.bytes) return true;
+  for (const { json } of tail.rows.values()) if ((bytes += json.length) >= BUSY_BYTES) return true;
   return false;
 }
 

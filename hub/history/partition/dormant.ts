@@ -9,8 +9,10 @@ import { Tail } from "./tail.ts";
 export const DORMANCY = {
   /** This many recipients stay loaded after their last use, for the send and the receipts that follow at once. */
   loadedPeople: 4000,
-  /** With this many dormant people, the oldest are flushed early. */
-  people: 120_000,
+  /** With this many dormant people, the oldest are flushed early. A restart must read the changes of all of them. */
+  people: 100_000,
+  /** Beyond this multiple of that number, bulk messages to further people wait for those flushes. */
+  overshoot: 1.1,
   /** The journal may grow by this much for each dormant person, and for all of them. */
   journalBytesOfPerson: 4096,
   journalBytes: 224 * 1024 * 1024,

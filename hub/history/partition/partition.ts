@@ -24,6 +24,10 @@ import type { Services } from "./services.ts";
 const IDLE_PEOPLE = 10_000;
 export const WAITING_PEOPLE = 16_000;
 export const JOURNAL_BYTES = 128 * 1024 * 1024;
+/** At this pressure, writers wait for flushes. */
+export const PRESSURE_MAX = 2;
+/** Bulk writes, and those of busy people, wait at this lower pressure to leave room for others. */
+export const BULK_PRESSURE_MAX = 0.75 * PRESSURE_MAX;
 /** This is well below the shortest retention that a Kafka topic may have. */
 const RENEWAL_MS = 6 * 3_600_000;
 
@@ -183,7 +187,8 @@ export class Partition {
 
   /** Above 1, the first people in `pressing` must be flushed early. */
   get pressure(): number {
-    const byDormant = (this.#dormant / dormantPeopleMax()) * this.services.hubs.ownership.claims.size;
+    const share = (this.#dormant / dormantPeopleMax()) * this.services.hubs.ownership.claims.size;
+    const byDormant = share < DORMANCY.overshoot ? share : Math.max(share, BULK_PRESSURE_MAX);
     return Math.max(this.#loadedPressure, byDormant, this.journalPressure);
   }
 

@@ -83,6 +83,20 @@ test("too many dormant people are flushed early", async () => {
   expect(rig.engine.status().waitingPeople).toBeGreaterThan(0);
 });
 
+test("far too many dormant people hold back bulk messages to further people, and nothing else", async () => {
+  shrinkEarly();
+  const rig = await afterCampaign();
+  const held = rig.storage.hold(/^folder\.write/);
+  using _limit = vi.spyOn(DORMANCY, "people", "get").mockReturnValue(RECIPIENTS - 4);
+  const admitBulk = (name: string) => rig.engine.runner.admitBulk(rig.engine.pseudonymOf(name));
+  const admitted = admitBulk("shop:new");
+  expect(admitBulk("shop:0")).toBeUndefined();
+  await rig.engine.append("ann", [{ text: "Hello" }]);
+  expect(await Promise.race([admitted, Promise.resolve("held")])).toBe("held");
+  held.release();
+  await admitted;
+});
+
 test("nobody becomes dormant while an older hub could take the journal over", async () => {
   shrinkEarly();
   const rig = await TestDelivery.open();
