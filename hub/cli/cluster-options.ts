@@ -9,10 +9,10 @@ const ENDPOINTS: Parser = {
   parse: (text) => (/[^\s,]/.test(text) ? LIST.parse(text) : undefined),
 };
 
-/** The flags with which the server and `migrate` reach a cluster. */
-export const clusterOptions = (): Option[] => [
+/** The flags with which a command reaches a cluster, as this user. */
+export const clusterOptions = (user = "the hub's user"): Option[] => [
   repeatable("--endpoints <url,...>", "members of a Concord cluster to use instead of an embedded store", ENDPOINTS),
-  option("--token-file <path>", "file with the token of the hub's user in that cluster", TEXT),
+  option("--token-file <path>", `file with the token of ${user} in that cluster`, TEXT),
   option("--store-cacert <path>", "CA certificates of the cluster (PEM)", TEXT),
   option("--store-cert <path>", "client certificate for the cluster (PEM)", TEXT),
   option("--store-key <path>", "private key of that certificate (PEM)", TEXT),

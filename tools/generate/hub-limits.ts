@@ -82,7 +82,7 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
       {
         what: "Saved replies",
         bound: `${countText(SAVED_REPLIES_MAX)}, each with ${countText(SAVED_REPLY_CHARACTERS)} characters`,
-        beyond: "Rejected.",
+        beyond: "Rejected with `CONCORD_REQUEST_TOO_LARGE`, or with `CONCORD_INVALID_ARGUMENT` for a longer text.",
       },
       {
         what: "Histories that are [linked](../hub/links.md) to each other",

@@ -17,10 +17,10 @@ export type StoreFlags = StoreSettings & { readonly output: OutputFormat };
 
 /** Adds a command with the flags that find a hub's store. */
 export const storeCommand = (parent: Command, usage: string, description: string): Command =>
-  [option("--data-dir <path>", "the directory of a running hub", TEXT, DATA_DIR_DEFAULT), ...clusterOptions()].reduce(
-    (made, each) => made.addOption(each),
-    addOutputOption(parent.command(usage).description(description)),
-  );
+  [
+    option("--data-dir <path>", "the directory of a running hub", TEXT, DATA_DIR_DEFAULT),
+    ...clusterOptions("an administrator"),
+  ].reduce((made, each) => made.addOption(each), addOutputOption(parent.command(usage).description(description)));
 
 export const prefixOption = (): Option => option("--prefix <key>", "the hub's --prefix", TEXT, "hub/");
 
