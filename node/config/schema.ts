@@ -82,7 +82,7 @@ const ADDRESSES = {
 
 const SECURITY = {
   auth: choice(
-    "Whether a new cluster requires credentials; an existing one keeps its setting. With on, the member that bootstraps it writes the root token to root-token in its data directory. auto: on if this member listens on all addresses without --advertise-client-urls and without requiring client certificates",
+    "Whether a new cluster requires credentials; an existing one keeps its setting. With on, the member that bootstraps it writes the root token to root-token in its data directory. auto: on if this member binds all addresses without --advertise-client-urls and without requiring client certificates",
     ["auto", "on", "off"],
     "auto",
   ),

@@ -336,9 +336,9 @@ export const LIMIT_GROUPS: readonly LimitGroup[] = [
       },
       {
         what: "History",
-        bound: ["autoCompactionMode", "autoCompactionRetention", "autoCompactionWhenFull"],
+        bound: ["autoCompactionMode", "autoCompactionRetention"],
         beyond:
-          "By default one hour is kept, or everything if an `--initial-cluster` flag is given. The default hour is shortened if the store needs the space. Older history is discarded: reads and watches that start in it are rejected with `CONCORD_COMPACTED`.",
+          "By default one hour is kept, or everything if an `--initial-cluster` flag is given. The default hour is shortened if the store needs the space, as is any retention with `--auto-compaction-when-full`. Older history is discarded: reads and watches that start in it are rejected with `CONCORD_COMPACTED`.",
         metrics: ["concord_store_revision", "concord_store_compact_revision", "concord_store_early_compactions_total"],
       },
       {
