@@ -16,6 +16,8 @@ import { Watchdog } from "./watchdog.ts";
 const CACHE_BYTES = 64 * 1024 * 1024;
 /** The largest file must fit, or every block of it would be read again. */
 const CACHE_BYTES_MIN = 24 * 1024 * 1024;
+/** This falls with the square of the memory, so that the late receipts of a campaign do not fill a small hub. */
+const CACHED_FILES = fitted(fitted(32_768));
 /** The memory that is reserved for each file being loaded, because its size is unknown until it has been read. */
 const MEMORY_PER_LOAD_BYTES = 64 * 1024 * 1024;
 /** Most footers are shorter, so one request is enough. */
@@ -210,8 +212,11 @@ class Cache<Value extends object> {
   readonly #values: LRUCache<string, Value>;
   readonly #loading = new Map<string, Promise<Value>>();
 
-  constructor(sizeCalculation: (value: Value) => number) {
-    this.#values = new LRUCache({ maxSize: Math.max(fitted(CACHE_BYTES), CACHE_BYTES_MIN), sizeCalculation });
+  constructor(bytesOf: (value: Value) => number) {
+    const maxSize = Math.max(fitted(CACHE_BYTES), CACHE_BYTES_MIN);
+    // The option `max` would allocate all slots at once.
+    const bytesMin = Math.ceil(maxSize / CACHED_FILES);
+    this.#values = new LRUCache({ maxSize, sizeCalculation: (value) => Math.max(bytesOf(value), bytesMin) });
   }
 
   async get(key: string, load: () => Promise<Value>): Promise<Value> {
