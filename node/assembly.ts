@@ -71,6 +71,7 @@ export interface AssemblyOptions {
   readonly autoCompaction: AutoCompaction;
   /** Tests use tiny logs. @default derived from the size of the volume */
   readonly logSizes?: WalOptions & { readonly checkpointLogBytes: number };
+  readonly fastRestart?: boolean | undefined;
   readonly peerTls: PeerCredentials | undefined;
   readonly logger: RuntimeLogger;
   readonly onFatal: (error: Error) => void;
@@ -148,7 +149,7 @@ export async function openMember(options: AssemblyOptions): Promise<Assembled> {
       heartbeatTicks: Math.max(1, Math.round(options.heartbeatMs / TICK_MS)),
     },
     logEntriesKept: options.logEntriesKept,
-    replica: storage.replica ?? {},
+    replica: { ...storage.replica, fastRestart: options.fastRestart },
     onFatal: (error) => {
       if (!(shutdown.isRemovalRequested && member.state === "removed")) options.onFatal(error);
     },

@@ -150,8 +150,17 @@ function entryOf(records: Batch["records"]): Buffer {
   return entry;
 }
 
+/** A record within its entry. It takes a fraction of the time and memory of a view of those bytes. */
+export interface JournalSlice {
+  readonly bytes: Buffer;
+  readonly start: number;
+  readonly end: number;
+}
+
+export const bytesOf = ({ bytes, start, end }: JournalSlice): Buffer => bytes.subarray(start, end);
+
 /** Splits an entry that a `JournalWriter` wrote. */
-export function* recordsOf(entry: Uint8Array): Generator<Buffer> {
+export function* recordsOf(entry: Uint8Array): Generator<JournalSlice> {
   const bytes = Buffer.from(entry.buffer, entry.byteOffset, entry.length);
   if (bytes[0] !== FORMAT)
     throw new ConcordError(
@@ -160,7 +169,7 @@ export function* recordsOf(entry: Uint8Array): Generator<Buffer> {
     );
   for (let at = 1; at < bytes.length;) {
     const end = at + LENGTH_BYTES + bytes.readUInt32LE(at);
-    yield bytes.subarray(at + LENGTH_BYTES, end);
+    yield { bytes, start: at + LENGTH_BYTES, end };
     at = end;
   }
 }

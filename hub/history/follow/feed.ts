@@ -10,10 +10,9 @@ import { personSlice } from "../../load/time-slices.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import { isDamaged } from "../parquet/files.ts";
 import type { AnyFeedItem, JournalListener, RecentEntry } from "../partition/listeners.ts";
-import { partsOf } from "../partition/partition.ts";
 import type { LoadedPeople } from "../partition/loaded-people.ts";
 import { holdForFeed, partitionName, putFeedPosition, startOf } from "../partition/positions.ts";
-import { type Change, JOURNAL_PURPOSE, type JournalRecord } from "../partition/tail.ts";
+import { type Change, contentOf, JOURNAL_PURPOSE, type JournalRecord, pseudonymIn } from "../partition/tail.ts";
 
 const RETRY_MS = 1000;
 /** A feed that falls further behind than this reads the entries back from the journal. */
@@ -187,7 +186,8 @@ export class Feed implements JournalListener {
   async #itemsIn(entry: Uint8Array): Promise<AnyFeedItem[]> {
     const items: AnyFeedItem[] = [];
     for (const record of recordsOf(entry)) {
-      const { pseudonym, personId, encrypted } = partsOf(record);
+      const pseudonym = pseudonymIn(record);
+      const { personId, encrypted } = contentOf(record);
       const key = await this.#keyOf(pseudonym);
       if (encrypted.length > SLICE_BYTES) await personSlice(pseudonym);
       const change = key?.id === personId ? changeIn(key, encrypted) : undefined;

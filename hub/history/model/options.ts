@@ -124,9 +124,10 @@ export function settingsOf(options: OpenOptions): Settings {
 
 /**
  * The settings of an embedded store. It compacts early, because trimmed entries and erased keys stay in its memory
- * until then.
+ * until then. The hub is down while this store restarts.
  */
 export const STORE_SETTINGS = {
   quotaBytes: 8 * 1024 ** 3,
   autoCompaction: { mode: "periodic", retentionMs: 20_000, whenFull: true },
+  fastRestart: true,
 } as const;

@@ -1,8 +1,8 @@
 import type { PutOperation } from "../../../node/contract/operations.ts";
 import { partitionOf } from "../../cluster/assignment.ts";
-import { FENCE, JournalWriter, recordsOf } from "../../journal/writer.ts";
+import { bytesOf, FENCE, JournalWriter, recordsOf } from "../../journal/writer.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
-import { partsOf } from "../partition/partition.ts";
+import { pseudonymIn } from "../partition/tail.ts";
 import {
   feedPositionOf,
   type JournalStorage,
@@ -53,7 +53,7 @@ export async function copyRecords(
     if (start >= end) return;
     for await (const { at, entry } of journal.read(partitionName(number), start, new AbortController().signal)) {
       for (const record of recordsOf(entry)) {
-        targets[partitionOf(partsOf(record).pseudonym, to.partitions)]?.writer.add(record);
+        targets[partitionOf(pseudonymIn(record), to.partitions)]?.writer.add(bytesOf(record));
         records += 1;
       }
       if ((buffered += entry.length) > BUFFER_BYTES) buffered = await allDurable().then(() => 0);

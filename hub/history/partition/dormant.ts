@@ -1,4 +1,4 @@
-import type { JournalPoint } from "../../journal/writer.ts";
+import type { JournalPoint, JournalSlice } from "../../journal/writer.ts";
 import { fitted } from "../../load/memory.ts";
 import type { Activity, FileState } from "../keys/keys.ts";
 import type { Message } from "../model/schema.ts";
@@ -25,12 +25,6 @@ export const dormantPeopleMax = (): number => fitted(fitted(DORMANCY.people));
 export interface Need extends JournalPoint {
   readonly newBytes: number;
   readonly timeMs: number;
-}
-
-/** A record that was in the journal when its partition was opened. */
-export interface RecoveredRecord {
-  readonly personId: string;
-  readonly encrypted: Uint8Array;
 }
 
 /** The part of a loaded person that their key entry lacks. */
@@ -70,7 +64,7 @@ export class Dormant {
   readonly needs: Need;
   readonly lastChangeMs: number;
   /** The person's records, if they were in the journal when the partition was opened and have not been replayed. */
-  readonly recovered: RecoveredRecord[] | undefined;
+  readonly recovered: JournalSlice[] | undefined;
   readonly shrunk: Shrunk | undefined;
 
   constructor(pseudonym: string, needs: Need, lastChangeMs = 0, shrunk?: Shrunk) {

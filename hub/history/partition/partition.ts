@@ -7,18 +7,18 @@ import { ConcordError, isStoreFull } from "../../../common/errors.ts";
 import { type Claim, movedError, writeAsOwner } from "../../cluster/ownership.ts";
 import { ConcordJournal } from "../../journal/concord-journal.ts";
 import { FENCE, JournalWriter, type JournalPoint, type Receipt, recordsOf } from "../../journal/writer.ts";
-import { ID_BYTES } from "../keys/keys.ts";
 import { FileStates } from "./file-states.ts";
 import { fitted } from "../../load/memory.ts";
 import { probeWrites } from "../../load/space.ts";
 import type { AnyFeedItem, JournalListener } from "./listeners.ts";
 import { UnconfirmedMerges } from "./unconfirmed-merges.ts";
 import { ignore, Mutex } from "../../../common/concurrency.ts";
-import { DORMANCY, Dormant, dormantPeopleMax, type RecoveredRecord } from "./dormant.ts";
+import { DORMANCY, Dormant, dormantPeopleMax } from "./dormant.ts";
 import { Person } from "./person.ts";
 import { feedPositionOf, holdForFeed, partitionName, putStart, startOf } from "./positions.ts";
 import { ReadAhead } from "./read-ahead.ts";
 import type { Services } from "./services.ts";
+import { pseudonymIn } from "./tail.ts";
 
 // These three limits are for all partitions of a hub together. They bound memory however many people there are.
 const IDLE_PEOPLE = 10_000;
@@ -34,8 +34,6 @@ const RENEWAL_MS = 6 * 3_600_000;
 /**
  * The people whose changes share one partition of the journal. After a failed append, the memory of a partition may
  * be ahead of the journal. The object then stops permanently, and a new one recovers from the journal.
- *
- *     record: pseudonym (16 bytes) │ id of the history (16 bytes) │ encrypted `JournalRecord`
  */
 export class Partition {
   readonly services: Services;
@@ -128,9 +126,10 @@ export class Partition {
       // The time 0 makes the flush due at once.
       const needs = { at, offset, newBytes: offset, timeMs: 0 };
       for (const record of recordsOf(entry)) {
-        const { pseudonym, personId, encrypted } = partsOf(record);
-        if (!recovered.has(pseudonym)) recovered.set(pseudonym, new Dormant(pseudonym, needs));
-        recovered.get(pseudonym)?.recovered?.push({ personId, encrypted });
+        const pseudonym = pseudonymIn(record);
+        let dormant = recovered.get(pseudonym);
+        if (dormant === undefined) recovered.set(pseudonym, (dormant = new Dormant(pseudonym, needs)));
+        dormant.recovered?.push(record);
       }
       offset += entry.length;
       if (at >= end - 1) break;
@@ -420,14 +419,6 @@ async function takeOver(services: Services, claim: Claim): Promise<number> {
   // Requests can arrive before this hub's feed is open.
   if (hubs.isShared) await holdForFeed(services, claim, end);
   return end;
-}
-
-export function partsOf(record: Buffer): RecoveredRecord & { readonly pseudonym: string } {
-  return {
-    pseudonym: record.toString("hex", 0, ID_BYTES),
-    personId: record.toString("hex", ID_BYTES, 2 * ID_BYTES),
-    encrypted: record.subarray(2 * ID_BYTES),
-  };
 }
 
 const NEVER = new AbortController().signal;

@@ -12,7 +12,7 @@ import type { PersonListener } from "./listeners.ts";
 import { mayMention } from "./mentions.ts";
 import type { Partition } from "./partition.ts";
 import { isLive, type Row } from "../model/row.ts";
-import { type Change, JOURNAL_PURPOSE, type JournalRecord, rowFrom, STOPPED, Tail } from "./tail.ts";
+import { type Change, contentOf, JOURNAL_PURPOSE, type JournalRecord, rowFrom, STOPPED, Tail } from "./tail.ts";
 
 const NO_ACTIVITY = { messages: 0, changed: 0 } as const;
 const NO_TEXT = { offset: 0, text: "" } as const;
@@ -258,8 +258,9 @@ export class Person {
     const filed = this.files.reduce((changed, file) => Math.max(changed, file.changed), 0);
     const tail = new Tail(filed, key.fileState?.gaps);
     let { changed: covered, ...activity }: NonNullable<FileState["activity"]> = key.fileState?.activity ?? NO_ACTIVITY;
-    // Records with another id belong to a history that was erased.
-    for (const { encrypted } of this.recovered?.filter(({ personId }) => personId === key.id) ?? []) {
+    for (const { personId, encrypted } of this.recovered?.map(contentOf) ?? []) {
+      // Records with another id belong to a history that was erased.
+      if (personId !== key.id) continue;
       const json = decrypt(key.cipher, JOURNAL_PURPOSE, encrypted);
       if (json === undefined)
         throw new ConcordError(

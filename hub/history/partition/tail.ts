@@ -1,4 +1,5 @@
-import type { FileState, Handling } from "../keys/keys.ts";
+import type { JournalSlice } from "../../journal/writer.ts";
+import { type FileState, type Handling, ID_BYTES } from "../keys/keys.ts";
 import type { Delta } from "../model/messages.ts";
 import { channelIdsOf, channelKey, idsOf, lazyRowOf, messageOf, partsOf, type Row, rowOf } from "../model/row.ts";
 import type { Message, MessageEvent } from "../model/schema.ts";
@@ -44,6 +45,18 @@ export interface Change extends Effects {
 
 /** The purpose with which journal records are encrypted. */
 export const JOURNAL_PURPOSE: readonly Uint8Array[] = [Buffer.from("journal")];
+
+/**
+ * Returns whose record this is.
+ *
+ *     record: pseudonym (16 bytes) │ id of the history (16 bytes) │ encrypted `JournalRecord`
+ */
+export const pseudonymIn = ({ bytes, start }: JournalSlice): string => bytes.toString("hex", start, start + ID_BYTES);
+
+export const contentOf = ({ bytes, start, end }: JournalSlice): { personId: string; encrypted: Uint8Array } => ({
+  personId: bytes.toString("hex", start + ID_BYTES, start + 2 * ID_BYTES),
+  encrypted: bytes.subarray(start + 2 * ID_BYTES, end),
+});
 
 /** The content of a journal record, which is encrypted with the person's key. */
 export type JournalRecord =

@@ -36,6 +36,7 @@ const CHECKS: Checks<OpenOptions> = {
   },
   compressValuesOver: (name, value: number) => checkedInteger(name, value),
   pooledBuffers: flag,
+  fastRestart: flag,
   openWithoutQuorum: flag,
   listenPeerUrls: texts,
   heartbeatMs: milliseconds,

@@ -97,6 +97,12 @@ interface CommonOptions<Cluster> {
    * @default false
    */
   readonly pooledBuffers?: boolean;
+  /**
+   * Writes more checkpoints under heavy load, so that a large store restarts sooner after a crash. They take processor
+   * time from writes.
+   * @default false
+   */
+  readonly fastRestart?: boolean;
   /** How much history is retained. @default one hour, or less if the store needs the space */
   readonly autoCompaction?: AutoCompaction;
   /** Milliseconds between heartbeats. @default 50 */
@@ -195,6 +201,7 @@ export function checkOptions(options: AnyOpenOptions, list: BootstrapList): Chec
     limits: { ...LIMITS, valueBytesMax: options.maxRequestBytes ?? REQUEST_BYTES },
     compressValuesOver: options.compressValuesOver ?? COMPRESS_VALUES_OVER,
     autoCompaction: options.autoCompaction ?? { mode: "periodic", retentionMs: HISTORY_MS, whenFull: true },
+    fastRestart: options.fastRestart,
     peerTls: cluster?.tls,
     pooledBuffers: options.pooledBuffers ?? false,
     openWithoutQuorum: cluster !== undefined && options.openWithoutQuorum === true,

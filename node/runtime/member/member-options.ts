@@ -64,7 +64,7 @@ export interface MemberOptions {
   readonly logEntriesKept: number;
   readonly replica?: Pick<
     ReplicaOptions,
-    "checkpointEntries" | "checkpointLogBytes" | "snapshotChunkBytes" | "onApplied" | "capacity"
+    "checkpointEntries" | "checkpointLogBytes" | "fastRestart" | "snapshotChunkBytes" | "onApplied" | "capacity"
   >;
   /** Called once, when this member has to stop. */
   readonly onFatal: (error: ConcordError | Error) => void;

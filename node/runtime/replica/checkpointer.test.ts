@@ -77,6 +77,27 @@ test("when a burst ends, one checkpoint of all its writes replaces the one that 
   expect(stepsOf(events).slice(4)).toEqual(["started", "written"]);
 });
 
+test("fastRestart shortens the log that a crash under load would leave", () => {
+  const [usual, fast] = [false, true].map((fastRestart) => {
+    const simulated = new Simulated();
+    const member = simulated.alone();
+    member.quotaBytes = 1024 * MIB;
+    member.replicaOptions = { fastRestart, checkpointLogBytes: 4 * MIB };
+    member.restart();
+    simulated.runFor(1_000);
+    const events = recorded();
+    let longest = 0;
+    for (let count = 0; count < 48; count += 1) {
+      burst(simulated, member, 1);
+      simulated.runFor(50);
+      const covered = events.findLast(({ step }) => step === "written")?.index ?? 0;
+      longest = Math.max(longest, member.replica.machine.appliedIndex - covered);
+    }
+    return longest;
+  });
+  expect(fast).toBeLessThan(0.8 * usual!);
+});
+
 test("reads on the leader slow down the checkpoints of its followers, but not a purge", () => {
   const simulated = new Simulated();
   const [leader, follower] = simulated.three(1);

@@ -17,7 +17,7 @@ import { WriteLoad } from "./write-load.ts";
 const LOG_BYTES = 32 << 20;
 const LOG_ENTRIES = 100_000;
 /** Under load a checkpoint takes one interval, and more log in proportion to its size: see adr/0043. */
-const SPAN_COST_SHARE = 1 / 2;
+const SPAN_COST_SHARE = { usual: 1 / 2, fastRestart: 1 / 8 } as const;
 /** A restart loads up to two such spans into memory and applies them, which must fit into the unused quota. */
 const SPAN_FREE_QUOTA_SHARE = 1 / 6;
 /** Reading a byte back takes about a quarter of the time of writing it. */
@@ -299,7 +299,8 @@ export class Checkpointer {
     const { totalBytes } = options.capacity?.() ?? { totalBytes: Infinity };
     const freeQuotaBytes = options.machineOptions.quotaBytes - machine.stats().bytes;
     const spanMax = Math.min(checkpointSpanMax(totalBytes), SPAN_FREE_QUOTA_SHARE * freeQuotaBytes);
-    const span = Math.max(this.#logBytes, Math.min(this.#logBytes + SPAN_COST_SHARE * costBytes, spanMax));
+    const addedBytes = SPAN_COST_SHARE[options.fastRestart === true ? "fastRestart" : "usual"] * costBytes;
+    const span = Math.max(this.#logBytes, Math.min(this.#logBytes + addedBytes, spanMax));
     // The cost is an estimate. If it is too low, the checkpoint keeps its pace for a while instead of hurrying.
     const spanLimit = Math.max(span, Math.min(2 * span, spanMax));
     const bytes = this.#bytes;

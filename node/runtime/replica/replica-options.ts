@@ -42,6 +42,8 @@ export interface ReplicaOptions {
   readonly checkpointLogBytes?: number;
   /** Entries after which a checkpoint is written. @default 100 000 */
   readonly checkpointEntries?: number;
+  /** Spreads a checkpoint under load over less log, which a restart would have to replay. @default false */
+  readonly fastRestart?: boolean | undefined;
   /** Bytes in one chunk of a snapshot for another member. @default 256 KiB */
   readonly snapshotChunkBytes?: number;
   /** Returns the size and free space of the data directory's volume. @default unlimited */

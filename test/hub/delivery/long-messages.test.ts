@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import { decrypt } from "../../../hub/history/keys/cipher.ts";
-import { partsOf } from "../../../hub/history/partition/partition.ts";
-import { JOURNAL_PURPOSE, type JournalRecord } from "../../../hub/history/partition/tail.ts";
+import { contentOf, JOURNAL_PURPOSE, type JournalRecord } from "../../../hub/history/partition/tail.ts";
 import { recordsOf } from "../../../hub/journal/writer.ts";
 import { HubCluster } from "../../support/hub/cluster.ts";
 import { ALWAYS, NEVER_MS, NO_RETRIES, started, TestDelivery } from "../../support/hub/delivery.ts";
@@ -25,7 +24,7 @@ async function lastWhole(store: Concord, engine: Engine, person: string, prefix 
   const { cipher } = (await engine.keyOf(engine.pseudonymOf(person)))!;
   const records = (await store.list({ prefix: `${prefix}entries/` }))
     .flatMap(({ value }) => [...recordsOf(value)])
-    .map((record) => JSON.parse(decrypt(cipher, JOURNAL_PURPOSE, partsOf(record).encrypted)!) as JournalRecord);
+    .map((record) => JSON.parse(decrypt(cipher, JOURNAL_PURPOSE, contentOf(record).encrypted)!) as JournalRecord);
   return records.flatMap((record) => ("message" in record ? record.message : [])).at(-1);
 }
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Journal } from "../../../hub/journal/journal.ts";
-import { JournalWriter, recordsOf } from "../../../hub/journal/writer.ts";
+import { bytesOf, JournalWriter, recordsOf } from "../../../hub/journal/writer.ts";
 
 export const [P0, P1, P10] = ["history-0", "history-1", "history-10"];
 
@@ -119,7 +119,7 @@ export function journalSuite(create: () => Promise<Subject>): void {
     await writer.durable;
     const entries = receipts.at(-1)!.at + 1;
     expect(entries).toBeLessThan(records.length);
-    const stored = (await take(journal, P0, 0, entries)).flatMap(({ entry }) => [...recordsOf(entry)]);
+    const stored = (await take(journal, P0, 0, entries)).flatMap(({ entry }) => Array.from(recordsOf(entry), bytesOf));
     expect(stored.map((record) => [record[0], record.length])).toEqual(numbers(12).map((each) => [each, 300_000]));
   });
 
@@ -133,7 +133,7 @@ export function journalSuite(create: () => Promise<Subject>): void {
     await expect(slow.add(bytes("slow")).durable).rejects.toMatchObject({ code: "CONCORD_CONDITION_FAILED" });
     const journal = await subject.connect();
     await (await writer(await journal.end(P0))).add(bytes("last")).durable;
-    const stored = (await take(journal, P0, 0, 3)).flatMap(({ entry }) => [...recordsOf(entry)]);
+    const stored = (await take(journal, P0, 0, 3)).flatMap(({ entry }) => Array.from(recordsOf(entry), bytesOf));
     expect(stored.map(String)).toEqual(["fast", "next", "last"]);
     expect(failures).toHaveLength(1);
   });

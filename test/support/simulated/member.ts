@@ -4,7 +4,7 @@ import { decompressValue } from "../../../node/codec/value.ts";
 import { type MemberId, NONE } from "../../../node/raft/types.ts";
 import type { AutoCompactionPolicy } from "../../../node/runtime/member/auto-compaction.ts";
 import { Member } from "../../../node/runtime/member/member.ts";
-import type { BootstrapPeer } from "../../../node/runtime/member/member-options.ts";
+import type { BootstrapPeer, MemberOptions } from "../../../node/runtime/member/member-options.ts";
 import { memoryNotes } from "../../../node/runtime/member/notes.ts";
 import type { Replica } from "../../../node/runtime/replica/replica.ts";
 import type { CheckpointFactory, CheckpointStore } from "../../../node/storage/checkpoint-store.ts";
@@ -45,6 +45,8 @@ export class SimMember {
   autoCompaction: AutoCompactionPolicy = { mode: "off" };
   /** May be changed while the member runs. */
   quotaBytes = QUOTA_BYTES;
+  /** Takes effect at the next restart. */
+  replicaOptions: NonNullable<MemberOptions["replica"]> = {};
   /** The space that replaced pages take in the current checkpoint. */
   replacedBytes = 0;
   /** The events of the warnings that the member has logged. */
@@ -169,6 +171,7 @@ export class SimMember {
         return compaction();
       },
       core: {},
+      replica: this.replicaOptions,
       onFatal: fail,
     });
     member.open((error) => {
