@@ -16,6 +16,11 @@ const CLEANUP_MS = 60_000;
 const UNFINISHED_MS = 5000;
 const DELIVERY_WAIT_MS = 5000;
 const POLL_MS = 100;
+/**
+ * After a crash with more waiting people than this, their flushes and cards wait for clients to reconnect. That work
+ * lengthens each iteration of the event loop, and Node.js accepts only one connection in each.
+ */
+const RECONNECTION = { people: 1000, pauseMs: 3000 } as const;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
 
@@ -85,10 +90,18 @@ export async function runBackgroundJobs(
     await eraser.finishAll();
   };
   const isolation = new Isolation(people);
+  const waiting = people.partitions.reduce((sum, { retainingPeople }) => sum + retainingPeople, 0);
+  const repeatAfterReconnection: typeof repeat = async (...job) => {
+    if (waiting > RECONNECTION.people)
+      await sleep(RECONNECTION.pauseMs, undefined, { signal, ref: false }).catch(ignore);
+    await repeat(...job);
+  };
   await Promise.all([
     hubs.isShared && repeat("check of the connections", TICK_MS, () => isolation.check()),
-    repeat("flush", Math.max(10, Math.min(TICK_MS, flushAfterMs / 2, interruptAfterMs / 2)), () => flusher.tick()),
-    repeat("update of the directory", TICK_MS, () => directory.maintain(signal)),
+    repeatAfterReconnection("flush", Math.max(10, Math.min(TICK_MS, flushAfterMs / 2, interruptAfterMs / 2)), () =>
+      flusher.tick(),
+    ),
+    repeatAfterReconnection("update of the directory", TICK_MS, () => directory.maintain(signal)),
     repeat("cleanup", UNFINISHED_MS, cleanUp),
     repeat("expiry of revocations", HOUR_MS, () => erasures.revocations.dropExpired()),
     repeat("expiry of digests", HOUR_MS, () => erasures.records.dropOldDigests()),
