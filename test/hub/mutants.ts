@@ -49,8 +49,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "a restart ignores the journal",
     file: "hub/history/partition/person.ts",
-    find: "personId === key.id",
-    replace: "personId !== personId",
+    find: "personId !== key.id",
+    replace: "personId === personId",
     foundBy: ["history/kill.test.ts", "after kill -9"],
   },
   {
@@ -224,8 +224,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "the journal of an erased history is replayed",
     file: "hub/history/partition/person.ts",
-    find: "personId === key.id",
-    replace: "personId === personId",
+    find: "personId !== key.id",
+    replace: "personId !== personId",
     foundBy: rule("when the journal still has the person's changes"),
   },
   {
