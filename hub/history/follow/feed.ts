@@ -2,13 +2,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Operation } from "../../../node/contract/operations.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { type Claim, isMoved, movedError, writeAsOwner } from "../../cluster/ownership.ts";
+import type { JournalEntry } from "../../journal/journal.ts";
 import { recordsOf } from "../../journal/writer.ts";
 import { decrypt } from "../keys/cipher.ts";
 import type { Handling, PersonKey } from "../keys/keys.ts";
 import type { Space } from "../../load/space.ts";
 import { personSlice } from "../../load/time-slices.ts";
-import { ignore } from "../../../common/concurrency.ts";
-import { isDamaged } from "../parquet/files.ts";
+import { ignore, mapInParallel } from "../../../common/concurrency.ts";
+import { ignoreDamage } from "../parquet/files.ts";
 import type { AnyFeedItem, JournalListener, RecentEntry } from "../partition/listeners.ts";
 import type { LoadedPeople } from "../partition/loaded-people.ts";
 import { holdForFeed, partitionName, putFeedPosition, startOf } from "../partition/positions.ts";
@@ -17,8 +18,10 @@ import { type Change, contentOf, JOURNAL_PURPOSE, type JournalRecord, pseudonymI
 const RETRY_MS = 1000;
 /** A feed that falls further behind than this reads the entries back from the journal. */
 const RECENT_BYTES = 256 * 1024;
-/** The feed yields to other work before it parses a record larger than this. */
+/** The feed parses about this much in one step, and yields to other work before a larger record. */
 const SLICE_BYTES = 16 * 1024;
+
+type Keys = Map<string, PersonKey | undefined>;
 
 /** Decrypts a journal record. Returns undefined unless it is a handover, or an event with a complete message. */
 export function changeIn(key: PersonKey, encrypted: Uint8Array): Change | Handling | undefined {
@@ -148,8 +151,9 @@ export class Feed implements JournalListener {
           const areKnown = items.every(({ pseudonym, personId }) => this.#people.peekKey(pseudonym)?.id === personId);
           deliver(this.position, areKnown ? items : await this.#unerased(items));
         } else
-          for await (const { at, entry } of journal.read(partition, this.position, signal)) {
-            deliver(at, await this.#itemsIn(entry));
+          for await (const batch of this.#inBatches(journal.read(partition, this.position, signal))) {
+            const keys = await this.#keysOf(batch.flatMap(({ entry }) => Array.from(recordsOf(entry), pseudonymIn)));
+            for (const { at, entry } of batch) deliver(at, await itemsIn(entry, keys));
             if (this.#stopping.signal.aborted || this.position >= this.#end || isRecent()) break;
           }
       } catch (cause) {
@@ -168,6 +172,21 @@ export class Feed implements JournalListener {
     for (const { settle } of this.#waiting.splice(0)) settle();
   }
 
+  /**
+   * Groups the entries that are durable already, so that their keys are read together. Each read from the store takes an
+   * iteration of the event loop, and new messages wait behind the replay after a crash.
+   */
+  async *#inBatches(entries: AsyncIterable<JournalEntry>): AsyncGenerator<JournalEntry[]> {
+    let batch: JournalEntry[] = [];
+    let bytes = 0;
+    for await (const each of entries) {
+      batch.push(each);
+      if ((bytes += each.entry.length) < SLICE_BYTES && each.at + 1 < this.#end) continue;
+      yield batch;
+      [batch, bytes] = [[], 0];
+    }
+  }
+
   #advance(position: number): void {
     this.position = position;
     while ((this.#recent[0]?.at ?? Infinity) < position) this.#recentBytes -= this.#recent.shift()?.bytes ?? 0;
@@ -175,32 +194,29 @@ export class Feed implements JournalListener {
   }
 
   async #unerased(items: readonly AnyFeedItem[]): Promise<AnyFeedItem[]> {
-    const kept: AnyFeedItem[] = [];
-    for (const item of items) {
-      const key = await this.#keyOf(item.pseudonym);
-      if (key?.id === item.personId) kept.push(item);
-    }
-    return kept;
+    const keys = await this.#keysOf(items.map(({ pseudonym }) => pseudonym));
+    return items.filter(({ pseudonym, personId }) => keys.get(pseudonym)?.id === personId);
   }
 
-  async #itemsIn(entry: Uint8Array): Promise<AnyFeedItem[]> {
-    const items: AnyFeedItem[] = [];
-    for (const record of recordsOf(entry)) {
-      const pseudonym = pseudonymIn(record);
-      const { personId, encrypted } = contentOf(record);
-      const key = await this.#keyOf(pseudonym);
-      if (encrypted.length > SLICE_BYTES) await personSlice(pseudonym);
-      const change = key?.id === personId ? changeIn(key, encrypted) : undefined;
-      if (change !== undefined) items.push({ pseudonym, personId, change, encrypted });
-    }
-    return items;
-  }
-
-  #keyOf(pseudonym: string): Promise<PersonKey | undefined> {
-    return this.#people.keyOf(pseudonym).catch((error: unknown) => {
+  async #keysOf(pseudonyms: readonly string[]): Promise<Keys> {
+    const keys: Keys = new Map();
+    await mapInParallel([...new Set(pseudonyms)], async (pseudonym) => {
       // One damaged key must not stop the events of everyone else in the partition.
-      if (!isDamaged(error)) throw error;
-      return undefined;
+      keys.set(pseudonym, await this.#people.keyOf(pseudonym).catch(ignoreDamage));
     });
+    return keys;
   }
+}
+
+async function itemsIn(entry: Uint8Array, keys: Keys): Promise<AnyFeedItem[]> {
+  const items: AnyFeedItem[] = [];
+  for (const record of recordsOf(entry)) {
+    const pseudonym = pseudonymIn(record);
+    const { personId, encrypted } = contentOf(record);
+    const key = keys.get(pseudonym);
+    if (encrypted.length > SLICE_BYTES) await personSlice(pseudonym);
+    const change = key?.id === personId ? changeIn(key, encrypted) : undefined;
+    if (change !== undefined) items.push({ pseudonym, personId, change, encrypted });
+  }
+  return items;
 }
