@@ -20,7 +20,7 @@ const POLL_MS = 100;
  * After a crash with more waiting people than this, their flushes and cards wait for clients to reconnect. That work
  * lengthens each iteration of the event loop, and Node.js accepts only one connection in each.
  */
-const RECONNECTION = { people: 1000, pauseMs: 3000 } as const;
+export const RECONNECTION = { people: 1000, pauseMs: 3000 };
 const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
 

@@ -1,6 +1,7 @@
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { ParquetFiles } from "../../../hub/history/parquet/files.ts";
+import { LoadedPeople } from "../../../hub/history/partition/loaded-people.ts";
 import { ConcordJournal } from "../../../hub/journal/concord-journal.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
 import { FAULTS } from "../../support/hub/faults.ts";
@@ -135,6 +136,28 @@ test("the journal keeps a flushed message until its task is saved", async () => 
   await rig.checkpoint();
   await rig.engine.flush();
   expect(await rig.storage.firstJournalEntry()).toBeUndefined();
+});
+
+test("the replay after a crash reads the keys of many entries at once", async () => {
+  const rig = await TestDelivery.open(MANUAL);
+  const pseudonyms = new Set<string>();
+  for (let at = 0; pseudonyms.size < 5; at++) {
+    const pseudonym = rig.engine.pseudonymOf(`person-${at}`);
+    if (rig.engine.hubs.partitionOf(pseudonym) !== 0) continue;
+    await rig.engine.append(`person-${at}`, [{ text: "a" }]);
+    pseudonyms.add(pseudonym);
+  }
+  const { promise: released, resolve: release } = Promise.withResolvers<undefined>();
+  onTestFinished(() => release(undefined));
+  const asked: string[] = [];
+  using _keyOf = vi.spyOn(LoadedPeople.prototype, "keyOf").mockImplementation(async (pseudonym) => {
+    asked.push(pseudonym);
+    return released;
+  });
+  const restarted = rig.crash();
+  await expect.poll(() => new Set(asked)).toEqual(pseudonyms);
+  release(undefined);
+  await restarted;
 });
 
 test("the hub after a checkpoint that was cut short sends an event once, even if the journal is slow", async () => {

@@ -1,6 +1,8 @@
 import { expect, onTestFinished, test, vi } from "vitest";
+import { RECONNECTION } from "../../../hub/history/background.ts";
+import { Flusher } from "../../../hub/history/files/flusher.ts";
 import { DORMANCY } from "../../../hub/history/partition/dormant.ts";
-import { TestDelivery } from "../../support/hub/delivery.ts";
+import { NEVER_MS, TestDelivery } from "../../support/hub/delivery.ts";
 import { shrinkEarly } from "../../support/hub/dormancy.ts";
 import { TestHistory } from "../../support/hub/history.ts";
 
@@ -72,6 +74,24 @@ test("old text leaves the files while the flushes of a campaign hang", async () 
   expect(rig.engine.status().waitingPeople).toBe(RECIPIENTS);
   held.release();
   await expect.poll(() => rig.engine.status().waitingPeople).toBe(0);
+});
+
+test.each([
+  { limit: RECIPIENTS - 1, isPostponed: true },
+  { limit: RECIPIENTS, isPostponed: false },
+])("after a crash, flushes wait for clients only above a limit ($limit people)", async ({ limit, isPostponed }) => {
+  shrinkEarly();
+  const rig = await afterCampaign();
+  using _people = vi.spyOn(RECONNECTION, "people", "get").mockReturnValue(limit);
+  using _pause = vi.spyOn(RECONNECTION, "pauseMs", "get").mockReturnValue(NEVER_MS);
+  using tick = vi.spyOn(Flusher.prototype, "tick");
+  await expect.poll(() => tick).toHaveBeenCalled();
+  const [crashed] = tick.mock.contexts;
+  await rig.crash();
+  await rig.reached("sent", await rig.send("0", "Reply"));
+  expect(tick.mock.contexts.every((flusher) => flusher === crashed)).toBe(isPostponed);
+  await rig.engine.flush();
+  expect(rig.engine.status().waitingPeople).toBe(0);
 });
 
 test("too many dormant people are flushed early", async () => {
