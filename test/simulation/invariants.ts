@@ -24,6 +24,8 @@ class Observed {
   term: Term = 0;
   commit: Index = 0;
   applied: Index = 0;
+  /** The applied index when the replica last woke its reads, watches and listeners. */
+  announced: Index = 0;
   revision = 0;
 }
 
@@ -60,7 +62,11 @@ export class Invariants {
     const { core, machine } = replica;
     let seen = this.#observed.get(core);
     if (seen === undefined) {
-      this.#observed.set(core, (seen = new Observed()));
+      const observed = new Observed();
+      const note = (): void => void (observed.announced = replica.machine.appliedIndex);
+      note();
+      replica.onAdvance(note);
+      this.#observed.set(core, (seen = observed));
       const { memberId } = replica;
       if ((this.#disks.get(memberId) ?? node.volume) !== node.volume)
         fail(`${node.name}: member ${memberId} has a second disk`);
@@ -74,6 +80,8 @@ export class Invariants {
     if (commit < seen.commit) fail(`${node.name}: the commit index went back from ${seen.commit} to ${commit}`);
     if (applied < seen.applied) fail(`${node.name}: the applied index went back from ${seen.applied} to ${applied}`);
     if (applied > commit) fail(`${node.name} applied ${applied}, beyond its commit index ${commit}`);
+    if (!replica.stopped && seen.announced !== machine.appliedIndex)
+      fail(`${node.name} applied entry ${machine.appliedIndex} without waking the reads that wait for it`);
     const { revision } = machine;
     if (revision < seen.revision) fail(`${node.name}: the revision went back from ${seen.revision} to ${revision}`);
     seen.leads = leads;

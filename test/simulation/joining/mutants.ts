@@ -295,8 +295,8 @@ export const JOINING_MUTANTS: readonly Mutant[] = [
     file: "node/runtime/replica/replica.ts",
     find: "this.#machine.appliedIndex > appliedBefore",
     replace: "this.#machine.appliedIndex > this.#core.applied",
-    why: "A member that returns to an idle cluster does not notice that it was added, and never becomes ready",
+    why: "After a membership change in an idle cluster, reads and watches wait until the next write",
     settings: { ...only(true, ["stopFirst"], { replicas: 4 }), clients: 0 },
-    seed: 3,
+    seed: 1,
   },
 ];
