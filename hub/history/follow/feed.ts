@@ -173,8 +173,8 @@ export class Feed implements JournalListener {
   }
 
   /**
-   * Groups the entries that are durable already, so that their keys are read together. Each read from the store takes an
-   * iteration of the event loop, and new messages wait behind the replay after a crash.
+   * Groups the entries that are durable already, so that their keys are read together. Each read from the store takes
+   * an iteration of the event loop, and new messages wait behind the replay after a crash.
    */
   async *#inBatches(entries: AsyncIterable<JournalEntry>): AsyncGenerator<JournalEntry[]> {
     let batch: JournalEntry[] = [];

@@ -40,7 +40,7 @@ test.each<[Occurrence, Partial<Plan>]>([
   ["an address changes under a running replica", { changes: ["move"], idleMs: 1_250 }],
   ["a replica in memory closes", { changes: ["scaleDown"], memoryShare: 1 }],
 ])("the cluster needs no repair when %s", (event, plan) => {
-  // Only the runs with the event count, because a scale-down may draw the present number of replicas.
+  // A scale-down may keep all replicas, so this counts only the runs in which the event occurs.
   let runs = 0;
   for (let seed = 1; runs < GRACEFUL_SEEDS && seed <= 2 * GRACEFUL_SEEDS; seed += 1)
     if (event in run(seed, { isGraceful: true, size: 3, replicas: 3, disaster: "none", ...plan }).counts) runs += 1;
