@@ -46,6 +46,7 @@ export class GatewayStream implements MessageStream<object> {
   #listener: StreamListener<never> | undefined;
   /** Complete requests that have not been delivered yet. */
   #requests: Iterator<string> | undefined;
+  #receivedBytes = 0;
   #requestCount = 0;
   #responseCount = 0;
   #paused = false;
@@ -157,8 +158,10 @@ export class GatewayStream implements MessageStream<object> {
   #begin(status = 200): void {
     const { request, response } = this.#exchange;
     if (response.headersSent) return;
-    // The connection can be reused only if this request's body is known to have ended.
-    const connection = request.complete ? {} : { connection: "close" };
+    // The connection can be reused only if the body has ended. Node.js sets `complete` only after it has delivered the
+    // last bytes, so they are counted too: Patroni cannot restart a watch whose response announces a close.
+    const hasEnded = request.complete || this.#receivedBytes === Number(request.headers["content-length"]);
+    const connection = hasEnded ? {} : { connection: "close" };
     const headers = { "cache-control": "no-store", "x-content-type-options": "nosniff", ...RESPONSE_HEADERS };
     response.writeHead(status, { ...headers, ...connection });
   }
@@ -166,6 +169,7 @@ export class GatewayStream implements MessageStream<object> {
   #take(chunk: Buffer): void {
     // Data after the end of a call is dropped, so that it does not block the connection.
     if (this.#over) return;
+    this.#receivedBytes += chunk.length;
     this.#requests = this.#splitter.push(chunk);
     this.#pump();
     if (this.#splitter.midway) {

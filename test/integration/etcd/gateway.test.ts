@@ -215,6 +215,21 @@ describe("watch", () => {
     stream.cancel();
   });
 
+  // Python detaches the socket from a response with `Connection: close`, and Patroni then cannot restart its watch.
+  test.each([
+    [0, "keep-alive"],
+    [1, "close"],
+  ])("with %i bytes missing from a body that follows its headers, the connection is %s", async (missing, expected) => {
+    const body = JSON.stringify({ create_request: { key: base64("k") } });
+    const headers = { "content-length": body.length + missing, expect: "100-continue" };
+    const request = httpRequest(`${apis.url}/v3/watch`, { method: "POST", headers });
+    await once(request, "continue");
+    request.write(body);
+    const [response] = (await once(request, "response")) as [IncomingMessage];
+    response.destroy();
+    expect([response.statusCode, response.headers.connection]).toEqual([200, expected]);
+  });
+
   test("an open body can send further requests: more watches, progress, cancel", async () => {
     const stream = new Stream("/v3/watch");
     stream.send({ create_request: { key: base64("a"), watch_id: "7" } }, { createRequest: { key: base64("b") } });
