@@ -25,6 +25,14 @@ function withImported(entries: readonly string[]): Map<string, string> {
   return texts;
 }
 
+/** Removes the functions of typebox, which the clients cannot call, except those that a type names with `typeof`. */
+function withoutFunctions(text: string, named: ReadonlySet<string | undefined>): string {
+  const isNeeded = (name: string): boolean => name.startsWith("type ") || named.has(name);
+  return text
+    .replace(/^export declare function ([A-Z]\w*).*;\r?\n/gm, (line, name: string) => (isNeeded(name) ? line : ""))
+    .replace(/(?<=^export \{ ).*(?= \} from)/gm, (names) => names.split(", ").filter(isNeeded).join(", "));
+}
+
 function ambientModule(file: string, text: string, ambientName: (file: string) => string): string {
   const body = text
     .replace(/^ *\/\*\*[^]*?\*\/\r?\n/gm, "")
@@ -43,18 +51,19 @@ export function copyDeclarations(entries: readonly string[], target: string): st
   const ambientFile = join(target, "typebox.d.ts");
   for (const [file, text] of own) {
     const copy = join(target, relative(DIST, file));
-    const changed = text.replace(IMPORT, (whole, start: string, name: string) =>
+    const indented = text.replace(/^( {4})+/gm, (spaces) => "\t".repeat(spaces.length / 4));
+    const changed = indented.replace(IMPORT, (whole, start: string, name: string) =>
       name === "typebox" ? `${start}"${ambientName(TYPEBOX)}"` : whole,
     );
     const reference = `/// <reference path="${withSlashes(relative(dirname(copy), ambientFile))}" />\n`;
     mkdirSync(dirname(copy), { recursive: true });
-    writeFileSync(copy, changed === text ? text : reference + changed);
+    writeFileSync(copy, changed === indented ? changed : reference + changed);
   }
   // The clients support `await using`, whose types a project for browsers does not have by default.
   const library = '/// <reference lib="esnext.disposable" />\n';
-  writeFileSync(
-    ambientFile,
-    library + [...typebox].map(([file, text]) => ambientModule(file, text, ambientName)).join(""),
-  );
+  const all = [...own.values(), ...typebox.values()].join("");
+  const named = new Set([...all.matchAll(/\btypeof (?:\w+\.)?(\w+)/g)].map(([, name]) => name));
+  const modules = [...typebox].map(([file, text]) => ambientModule(file, withoutFunctions(text, named), ambientName));
+  writeFileSync(ambientFile, library + modules.join(""));
   return [...own.keys(), ...typebox.keys()];
 }
