@@ -201,9 +201,10 @@ test.each(["088451d", "fb79ad9"])("a long history moves to and from %s", { timeo
 
   await b.succeeds(`compact ${revision}`);
   // The first checkpoint may have begun before the compaction.
-  for (const count of [1, 2]) {
+  for (let round = 0; round < 2; round += 1) {
     const before = await c.metric("concord_checkpoint_commit_seconds_count");
-    await store.put(`other/${count}`, randomBytes(1_200_000));
+    const megabytes = (await c.metric("concord_store_bytes")) / 1e6;
+    for (let count = 0; count < megabytes / 10; count += 1) await store.put(`other/${count}`, randomBytes(1_000_000));
     await until(async () => (await c.metric("concord_checkpoint_commit_seconds_count")) > before, SLOW);
   }
   await c.run(previous);
