@@ -51,6 +51,7 @@ export function copyDeclarations(entries: readonly string[], target: string): st
   const ambientFile = join(target, "typebox.d.ts");
   for (const [file, text] of own) {
     const copy = join(target, relative(DIST, file));
+    // Tabs make the package smaller.
     const indented = text.replace(/^( {4})+/gm, (spaces) => "\t".repeat(spaces.length / 4));
     const changed = indented.replace(IMPORT, (whole, start: string, name: string) =>
       name === "typebox" ? `${start}"${ambientName(TYPEBOX)}"` : whole,
