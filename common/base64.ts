@@ -1,7 +1,13 @@
 // Browsers have no Buffer, and Node.js 24 has no Uint8Array.toBase64.
 
+/** One call converts this many bytes, because the stack limits the number of its arguments. */
+const CHUNK_BYTES = 4096;
+
 export function toBase64(bytes: Uint8Array): string {
-  return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
+  let text = "";
+  for (let at = 0; at < bytes.length; at += CHUNK_BYTES)
+    text += Reflect.apply(String.fromCharCode, undefined, bytes.subarray(at, at + CHUNK_BYTES)) as string;
+  return btoa(text);
 }
 
 export function toBase64Url(bytes: Uint8Array): string {
