@@ -20,6 +20,7 @@ type Batch = () => unknown;
 const BATCH = 64;
 const KEYS = 1024;
 const WATCHERS = 32;
+const WARM_UP_LISTS = 5000;
 const VALUE = Buffer.alloc(256, "v");
 
 const [directory = "", checkout = ""] = process.argv.slice(2);
@@ -49,7 +50,7 @@ while (calls < KEYS) await putBatch();
 const OPEN_BATCH = new Map<string, () => Batch | Promise<Batch>>([
   ["embedded put", () => putBatch],
   ["embedded get", () => () => batchOf(() => assert(store.get(keyOf(nextKey()))?.value))],
-  ["embedded list", () => async () => (await store.list({ prefix: "bench/" }, { limit: 100 })).map((row) => row.value)],
+  ["embedded list", listBatch],
   ...Object.entries({ grpc: 16, gateway: BATCH, rest: BATCH, client: 1 }).flatMap(([api, connections]) =>
     (["put", "get"] as const).map(
       (operation) => [`${api} ${operation}`, async () => networkBatch(api as Api, operation, connections)] as const,
@@ -70,6 +71,13 @@ async function measure({ name, batches }: CostRequest): Promise<number> {
   for (let done = 0; done < batches; done += 1) await batch();
   const { user, system } = process.cpuUsage(before);
   return user + system;
+}
+
+/** Its batch is a single call, so the slices of the warm-up alone would end while V8 is still compiling. */
+async function listBatch(): Promise<Batch> {
+  const list = async () => (await store.list({ prefix: "bench/" }, { limit: 100 })).map((row) => row.value);
+  for (let done = 0; done < WARM_UP_LISTS; done += 1) await list();
+  return list;
 }
 
 async function networkBatch(api: Api, operation: Operation, connections: number): Promise<Batch> {
