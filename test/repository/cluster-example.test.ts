@@ -2,6 +2,7 @@ import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { load as parseYaml } from "js-yaml";
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
+import type { FindingCode, Health } from "../../node/contract/health/health.ts";
 import { Concord, type JoinOptions } from "../../node/index.ts";
 import type { NodeInfo } from "../../node/runtime/node-api.ts";
 import { ExampleLoad, send } from "../e2e/support/example-load.ts";
@@ -41,6 +42,8 @@ class Program extends Child {
 
 /** Each probe is a request to processes that are starting. */
 const SELDOM = { interval: 200 };
+/** A busy test machine causes these findings, and they last for a minute or two. */
+const STALLS: readonly FindingCode[] = ["pauses", "slowDisk"];
 
 const votersOf = ({ members }: Pick<NodeInfo, "members">): string[] =>
   members.filter(({ learner }) => !learner).map(({ name }) => name);
@@ -165,8 +168,12 @@ test("the manual's commands recover `concord node` from a survivor's disk", asyn
     flags.push(`--listen-client-urls=http://127.0.0.1:${clientPorts[at]}`);
     return new Program([process.execPath, EXECUTABLE, "node", ...flags], folder);
   };
-  const healthy = () =>
-    expect.poll(async () => (await command(0, "status")).out, SELDOM).toContain("3 of 3 members are healthy");
+  const report = async () => {
+    const [{ health }] = JSON.parse((await command(0, "status", "--output=json")).out) as [{ health: Health }];
+    const problems = health.findings.filter(({ severity, code }) => severity !== "info" && !STALLS.includes(code));
+    return { members: health.members.length, problems };
+  };
+  const healthy = () => expect.poll(report, SELDOM).toEqual({ members: 3, problems: [] });
 
   const folder = temporaryFolder();
   const replicas = [start(0, folder), start(1), start(2)];

@@ -1,7 +1,7 @@
 import type { Locator, Page } from "playwright-core";
 import { expect, test } from "vitest";
 import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
-import { sees, tabTo, useBrowser, HEALTHY } from "../support/journey.ts";
+import { sees, tabTo, useBrowser } from "../support/journey.ts";
 import { goTo, signIn, WAIT_MS } from "../support/tabs.ts";
 import { Child } from "../../support/child.ts";
 
@@ -12,7 +12,7 @@ const banner = (page: Page): Locator => region(page, "Cluster status");
 const member = (page: Page, name: string): Locator =>
   page.getByRole("row").filter({ has: page.getByRole("cell", { name, exact: true }) });
 
-const expectHealthy = (page: Page): Promise<void> => sees(banner(page).getByRole("status"), HEALTHY);
+const expectHealthy = (page: Page): Promise<void> => sees(banner(page).getByRole("status"), "Everything works");
 
 /** The first steps open automatically only on a healthy cluster, and a busy machine can make this one degraded. */
 async function openFirstSteps(page: Page): Promise<void> {

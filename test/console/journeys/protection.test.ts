@@ -5,7 +5,7 @@ import { runCommand } from "../../support/command.ts";
 import { runningConsole } from "../../support/running-console.ts";
 import { OTHER_SITE } from "../support/browser.ts";
 import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
-import { sees, useBrowser, HEALTHY } from "../support/journey.ts";
+import { sees, useBrowser } from "../support/journey.ts";
 import { listening, proxyBelow } from "../support/proxy.ts";
 import { goTo, signIn } from "../support/tabs.ts";
 
@@ -57,7 +57,7 @@ test("works behind a proxy with a path prefix, and through concord console", asy
     const page = await profile.context.newPage();
     await page.goto(`${url}/`);
     expect(page.url()).toBe(`${url}/console/`);
-    await sees(main(page), HEALTHY);
+    await sees(main(page), "Everything works");
     await goTo(page, `#/keys/${name}`);
     await main(page).getByRole("button", { name: "Edit" }).click();
     await main(page).getByRole("textbox", { name: "Value" }).fill("after");
@@ -72,7 +72,7 @@ test("shows the overview for a member without users or console support, such as 
   const about = { name: "old", label: "", version: "", features: [], links: [] };
   await profile.context.route("**/about.json", (route) => route.fulfill({ json: about }));
   await profile.context.route("**/api/v1/me", (route) => route.continue({ url: `${cluster.url}/api/v1/unknown` }));
-  await sees(main(await profile.tab(cluster.url)), HEALTHY);
+  await sees(main(await profile.tab(cluster.url)), "Everything works");
 });
 
 test("prevents other sites from framing, reading or writing, and renders markup as text", async () => {
@@ -138,7 +138,7 @@ test("hides the buttons and values for which a read-only user lacks permission",
   await guarded.client.lock("config/deploy");
   /** Each view has a text that shows that it has loaded, for both users. */
   const views = [
-    ["#/overview", HEALTHY],
+    ["#/overview", "Everything works"],
     ["#/keys/config/", "limit"],
     ["#/keys/config/limit", "the new limit"],
     ["#/keys/config/limit?tab=history", "Diff"],

@@ -3,9 +3,6 @@ import { afterAll, afterEach, beforeAll, expect } from "vitest";
 import { launchBrowser } from "./browser.ts";
 import { Profile, WAIT_MS } from "./tabs.ts";
 
-/** On a busy machine, members stall, and that warning replaces "Everything works". */
-export const HEALTHY = /Everything works|stalled|is slow|are slow/;
-
 /**
  * Returns a function that opens a new browser profile. Call it at the top of a test file. Profiles are closed after
  * each test, and an uncaught error or a content security policy violation fails the test.

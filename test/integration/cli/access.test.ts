@@ -16,7 +16,7 @@ function concord(line: string, env: Record<string, string> = {}, stdin = ""): Pr
 
 async function ok(...command: Parameters<typeof concord>): Promise<string> {
   const { status, out, err } = await concord(...command);
-  expect(status, err).toBe(0);
+  expect(status, err + out).toBe(0);
   return out;
 }
 

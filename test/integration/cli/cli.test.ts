@@ -2,13 +2,13 @@ import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { ConcordError } from "../../../common/errors.ts";
-import { Delays } from "../../../node/observability/delays.ts";
 import { type CommandOptions, type CommandResult, runCommand } from "../../support/command.ts";
 import { startTestServer } from "../../support/test-server.ts";
 import { serverForEach } from "../../support/server-fixture.ts";
 import { temporaryFolder } from "../../support/folder.ts";
+import { reportStalls } from "../../support/stalls.ts";
 
 const server = serverForEach();
 let directory: string;
@@ -152,9 +152,6 @@ test("a result that spans several pages is complete and read at one revision", a
 });
 
 test("status and members", async () => {
-  // A stall of the test machine would otherwise be reported as a finding.
-  const delays = vi.spyOn(Delays.prototype, "longest").mockReturnValue({ slowestSyncMs: 0, longestPauseMs: 0 });
-  onTestFinished(() => delays.mockRestore());
   expect(await run(["status"])).toEqual({
     status: 0,
     out: expect.stringMatching(
@@ -184,6 +181,16 @@ test("status and members", async () => {
   expect((await run(["get", "nothing"], { endpoints: `${dead},${server.url}` })).err).toContain(
     "CONCORD_KEY_NOT_FOUND",
   );
+});
+
+test("status reports a member that has stalled", async () => {
+  reportStalls();
+  // A stall before the first tick of the member's timer is not measured, so it is repeated.
+  const afterStall = (): Promise<CommandResult> => {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_100);
+    return run(["status"]);
+  };
+  await expect.poll(afterStall).toMatchObject({ status: 1, out: expect.stringMatching(/^a stalled for [\d.]+ s: /m) });
 });
 
 test("members are added, promoted and removed, and leadership is transferred, by name or id", async () => {

@@ -18,8 +18,6 @@ const CORRECTED: Readonly<Partial<Record<string, readonly RegExp[]>>> = {
     /^.*(\/admin\/v1\/hash|"HashKV"|"hash").*: response\.\S*(compactRevision|compact_revision) is \S+, was \S+$/,
   ],
 };
-/** `concord status` also exits with 1 for a slow disk, which a busy test machine may have. */
-const DEGRADED = /^\{"argv":\["status","-o","json"\]\}: response\.status is 1, was 0$/;
 /** Parts of a request that now take any JSON, so the OpenAPI document no longer lists their fields. */
 const FREE_FORM = "PUT /admin/v1/issuers/{name} takes.keys[].";
 
@@ -50,7 +48,7 @@ describe.each(Release.all())("a program written for $version", (release) => {
     const exchanges = release.exchanges<never, unknown>(`doors/${api}.jsonl`);
     expect(exchanges.length).toBeGreaterThan(10);
     const found = await changesSince(exchanges, member.url, query);
-    const expected = [DEGRADED, ...(CORRECTED[release.version] ?? [])];
+    const expected = CORRECTED[release.version] ?? [];
     return found.filter((change) => !expected.some((each) => each.test(change)));
   }
 
