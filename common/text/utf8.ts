@@ -1,4 +1,5 @@
-const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+// The annotation lets a bundler drop the decoder if nothing uses it.
+const decoder = /* @__PURE__ */ new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Returns undefined for bytes that are not UTF-8. A byte order mark is kept. */
 export function textOf(bytes: Uint8Array): string | undefined {

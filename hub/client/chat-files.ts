@@ -1,3 +1,4 @@
+import { ignore } from "../../common/concurrency.ts";
 import { ConcordError } from "../../common/errors.ts";
 import type { Download } from "../history/model/backend.ts";
 import type { MessageFile } from "../history/model/schema.ts";
@@ -36,10 +37,7 @@ export class ChatFiles {
   /** Frees these files, or all. */
   release(files?: readonly MessageFile[]): void {
     for (const key of files?.map((file) => file.id ?? file) ?? this.#urls.keys()) {
-      this.#urls.get(key)?.then(
-        (url) => URL.revokeObjectURL(url),
-        () => undefined,
-      );
+      this.#urls.get(key)?.then((url) => URL.revokeObjectURL(url), ignore);
       this.#urls.delete(key);
     }
   }

@@ -1,3 +1,4 @@
+import { ignore } from "../../common/concurrency.ts";
 import { ConcordError, invalidArgument, isTemporary } from "../../common/errors.ts";
 import { pause } from "../../common/timers.ts";
 import { pauseMs } from "../history/client/remote-connection.ts";
@@ -251,7 +252,7 @@ export function chat(hub: Hub, conversation: string, options: ChatOptions = {}):
       await (loadingOlder ??= applied(hub.list(person, { conversation, limit, cursor }), (page) =>
         loaded?.addPage(page),
       )
-        .then(() => undefined)
+        .then(ignore)
         .finally(() => (loadingOlder = undefined)));
     },
     fileUrl: (file) => files.urlOf(file),

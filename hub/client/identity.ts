@@ -1,5 +1,5 @@
 import { ConcordError, invalidArgument } from "../../common/errors.ts";
-import type { RemoteConnection } from "../history/client/remote-connection.ts";
+import { isUnknownRoute, type RemoteConnection } from "../history/client/remote-connection.ts";
 import { RemoteBackend } from "../history/client/remote.ts";
 import type { Transcripts } from "../history/client/session.ts";
 import type { Identity } from "../history/model/access-schema.ts";
@@ -38,5 +38,3 @@ async function identityAt(remote: RemoteBackend): Promise<Identity | undefined> 
   });
   return undefined;
 }
-
-const isUnknownRoute = (error: unknown): boolean => ConcordError.is(error) && error.details["isUnknownRoute"] === true;

@@ -5,7 +5,7 @@ import type { EndpointRequest } from "../delivery/schema.ts";
 import type { LeasedTurn, NextRequest } from "../delivery/turn-schema.ts";
 import { NEXT_DEFAULTS, TURN_BATCH, TURN_RULES } from "../delivery/turn-limits.ts";
 import { onAbort } from "../history/client/remote-attempt.ts";
-import { pauseMs } from "../history/client/remote-connection.ts";
+import { isUnknownRoute, pauseMs } from "../history/client/remote-connection.ts";
 import type { Hub } from "./hub.ts";
 import { describe } from "./model-errors.ts";
 import { type AnswerOptions, Attempt, type Turn } from "./turn.ts";
@@ -157,7 +157,7 @@ class Worker {
       return (await hub.next(name, { ...this.#terms, limit }, { signal })).items;
     } catch (missing) {
       if (!ConcordError.is(missing) || missing.code !== "CONCORD_NOT_FOUND") throw missing;
-      if (missing.details["isUnknownRoute"] === true)
+      if (isUnknownRoute(missing))
         throw new ConcordError("CONCORD_UNIMPLEMENTED", "The hub has no pulled endpoints yet. Upgrade it");
       await hub
         .putEndpoint(name, { pull: true, ...(conversations && { conversations }) }, { signal })

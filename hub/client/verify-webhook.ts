@@ -1,3 +1,4 @@
+import { fromBase64, toBase64 } from "../../common/base64.ts";
 import { ConcordError, invalidArgument } from "../../common/errors.ts";
 import { joined } from "../history/client/remote-connection.ts";
 import type { MessageEvent } from "../history/model/schema.ts";
@@ -39,7 +40,7 @@ export async function verifyWebhook<Event = MessageEvent>(
   const signed = joined([bytesOf(`${id}.${timestamp}.`), bytes]);
   for (const key of keys) {
     // One signature is computed for each key, however many the request has.
-    const expected = `v1,${btoa(String.fromCharCode(...new Uint8Array(await crypto.subtle.sign("HMAC", key, signed))))}`;
+    const expected = `v1,${toBase64(new Uint8Array(await crypto.subtle.sign("HMAC", key, signed)))}`;
     if (signatures.some((signature) => isSame(signature, expected)))
       return { ...(JSON.parse(new TextDecoder().decode(bytes)) as Event), id };
   }
@@ -48,9 +49,8 @@ export async function verifyWebhook<Event = MessageEvent>(
 
 function keyOf(secret: unknown): ReturnType<typeof crypto.subtle.importKey> {
   const base64 = typeof secret === "string" ? secret.trim().replace(/^whsec_/, "") : "";
-  if (!/^(?=.)([A-Za-z\d+/]{4})*([A-Za-z\d+/]{2}(==)?|[A-Za-z\d+/]{3}=?)?$/.test(base64))
-    throw invalidArgument("The secret is not an endpoint's secret, expected whsec_ and base64");
-  const bytes = Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
+  const bytes = /^[a-z\d+/]+=*$/i.test(base64) ? fromBase64(base64) : undefined;
+  if (bytes === undefined) throw invalidArgument("The secret is not an endpoint's secret, expected whsec_ and base64");
   return crypto.subtle.importKey("raw", bytes, { name: "HMAC", hash: "SHA-256" }, false, ["sign"]);
 }
 

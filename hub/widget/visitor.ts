@@ -1,3 +1,4 @@
+import { fromBase64 } from "../../common/base64.ts";
 import { ignore } from "../../common/concurrency.ts";
 import { within } from "../../common/timers.ts";
 import type { IssuedToken, TokenFunction } from "../client/browser.ts";
@@ -19,8 +20,7 @@ export interface Check {
 function personOf(issued: IssuedToken): string {
   try {
     const claims = (typeof issued === "string" ? issued : issued.token).split(".")[1] ?? "";
-    const bytes = Uint8Array.from(atob(claims.replaceAll("-", "+").replaceAll("_", "/")), (each) => each.charCodeAt(0));
-    const { sub } = JSON.parse(new TextDecoder().decode(bytes)) as { sub?: unknown };
+    const { sub } = JSON.parse(new TextDecoder().decode(fromBase64(claims))) as { sub?: unknown };
     if (typeof sub === "string" && sub !== "") return sub;
   } catch {
     // The error below does not quote the token.

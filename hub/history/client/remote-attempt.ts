@@ -1,3 +1,4 @@
+import { ignore } from "../../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import { StallTolerantTimeout } from "../../../common/stall-tolerant-timeout.ts";
 import { TIMER_MS_MAX } from "../../../common/timing.ts";
@@ -46,7 +47,7 @@ const LISTENERS = new WeakMap<AbortSignal, Set<() => void>>();
  * signal, whose own list of listeners would make each of them slower.
  */
 export function onAbort(signal: AbortSignal | undefined, listener: () => void): () => void {
-  if (signal === undefined) return () => undefined;
+  if (signal === undefined) return ignore;
   const listeners = LISTENERS.get(signal) ?? new Set();
   if (!LISTENERS.has(signal)) {
     LISTENERS.set(signal, listeners);
@@ -118,6 +119,6 @@ export async function* chunksIn(stream: ReadableStream<Uint8Array> | null): Asyn
   try {
     for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value;
   } finally {
-    reader.cancel().catch(() => undefined);
+    reader.cancel().catch(ignore);
   }
 }

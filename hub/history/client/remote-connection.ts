@@ -293,3 +293,7 @@ export function joined(chunks: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
   }
   return whole;
 }
+
+/** Distinguishes a route that the hub does not serve from a resource that does not exist. */
+export const isUnknownRoute = (error: unknown): boolean =>
+  ConcordError.is(error) && error.details["isUnknownRoute"] === true;

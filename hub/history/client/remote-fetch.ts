@@ -1,3 +1,4 @@
+import { ignore } from "../../../common/concurrency.ts";
 import { ConcordError, invalidArgument, isErrorCode } from "../../../common/errors.ts";
 import { CLIENT_LIMITS } from "../model/client-limits.ts";
 import { type Attempt, checkedChunk, chunksIn, type Content, type Transport } from "./remote-attempt.ts";
@@ -24,7 +25,7 @@ export function fetchConnection(options: ConnectOptions): RemoteConnection {
   const page = (globalThis as { location?: { origin: string } }).location?.origin;
   const parsed = hubUrl(url, page);
   const fixed = token === undefined || typeof token === "function" ? undefined : checkedToken("token", token);
-  const tokens = typeof token === "function" ? token : { token: () => fixed, rejected: () => undefined };
+  const tokens = typeof token === "function" ? token : { token: () => fixed, rejected: ignore };
   return new RemoteConnection(parsed, fetchTransport(parsed.origin, page), tokens, timeoutMs);
 }
 
@@ -78,7 +79,7 @@ async function blobOf(content: Content, attempt: Attempt): Promise<Blob> {
 async function openSocket(url: URL, attempt: Attempt): Promise<AsyncIterable<string> | undefined> {
   const socket = new WebSocket(url, HEARTBEAT_PROTOCOL);
   const state = { queue: [] as string[], queuedLength: 0, isOpen: false, closeReason: undefined as string | undefined };
-  let wake = (): void => undefined;
+  let wake = ignore;
   const changed = (): Promise<void> => new Promise((resolve) => (wake = resolve));
   // The closing handshake never ends on a dead connection, so nothing waits for it.
   const close = (reason = ""): void => {

@@ -1,3 +1,5 @@
+import { fromBase64 } from "../../../common/base64.ts";
+import { ignore } from "../../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 
 /** A token, or the result of `createToken`. */
@@ -43,7 +45,7 @@ export class RenewedTokens implements Tokens {
     if (now >= this.#renewAtMs) {
       // The token still works, so no call waits for the next one. A failed renewal is repeated at half the time left.
       this.#renewAtMs = (now + this.#expiresAtMs) / 2;
-      this.#renewed().catch(() => undefined);
+      this.#renewed().catch(ignore);
     }
     return this.#token;
   }
@@ -89,8 +91,8 @@ export class RenewedTokens implements Tokens {
 /** Returns when a JWT expires, or NaN for another token. */
 function expiryOf(token: string): number {
   try {
-    const claims = atob((token.split(".")[1] ?? "").replaceAll("-", "+").replaceAll("_", "/"));
-    return 1000 * Number((JSON.parse(claims) as { exp?: unknown }).exp);
+    const claims = new TextDecoder().decode(fromBase64(token.split(".")[1] ?? ""));
+    return 1000 * (JSON.parse(claims) as { exp: number }).exp;
   } catch {
     return NaN;
   }

@@ -1,4 +1,5 @@
 import { warnOnce } from "../../../node/client/store/warnings.ts";
+import { toBase64 } from "../../../common/base64.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type {
   Appended,
@@ -14,7 +15,13 @@ import type {
 } from "../model/backend.ts";
 import { checkedName, JsonCopier } from "../model/plain-input.ts";
 import type * as schema from "../model/schema.ts";
-import { joined, type RemoteCall, type RemoteConnection, type RemoteResponse } from "./remote-connection.ts";
+import {
+  isUnknownRoute,
+  joined,
+  type RemoteCall,
+  type RemoteConnection,
+  type RemoteResponse,
+} from "./remote-connection.ts";
 import { followRemote, openEvents, type RemoteFollowOptions } from "./remote-events.ts";
 
 export type InputKind =
@@ -72,8 +79,7 @@ export class RemoteBackend implements Backend {
       return await this.#get<schema.Message>(pathOf(`${P}/messages/{id}`, { person, id }));
     } catch (error) {
       // A wrong URL gives a 404 too, which must not look like a missing message.
-      if (ConcordError.is(error) && error.code === "CONCORD_NOT_FOUND" && error.details["isUnknownRoute"] !== true)
-        return undefined;
+      if (ConcordError.is(error) && error.code === "CONCORD_NOT_FOUND" && !isUnknownRoute(error)) return undefined;
       throw error;
     }
   }
@@ -270,15 +276,13 @@ function withWarning<Result>(response: RemoteResponse): Promise<Result> {
   return jsonOf(response);
 }
 
-const base64 = (bytes: Uint8Array): string => btoa(String.fromCharCode(...bytes));
-
 /** Returns a random key. It avoids `randomUUID`, which pages without HTTPS lack. */
-export const randomKey = (): string => base64(crypto.getRandomValues(new Uint8Array(18)));
+export const randomKey = (): string => toBase64(crypto.getRandomValues(new Uint8Array(18)));
 
 /** Returns the header with the caller's key or a random one. A key that a header cannot carry goes as `:base64:`. */
 export function idempotencyHeader(key = randomKey()): Record<string, string> {
   const isPlain = /^(?!:)[!-~]([ -~]*[!-~])?$/.test(checkedName("idempotencyKey", key));
-  return { "idempotency-key": isPlain ? key : `:${base64(new TextEncoder().encode(key))}:` };
+  return { "idempotency-key": isPlain ? key : `:${toBase64(new TextEncoder().encode(key))}:` };
 }
 
 /** The history that a request was resolved to. */
