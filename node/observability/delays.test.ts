@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { CHANNELS } from "./channels.ts";
 import { Delays } from "./delays.ts";
 import { SILENT_LOGGER } from "../../test/support/silent-logger.ts";
-import { reportStalls } from "../../test/support/stalls.ts";
+import { reportStalls } from "../../tools/test/stalls.ts";
 
 test("logs slow log writes once a minute, and reports the slowest for one to two minutes", () => {
   reportStalls();

@@ -4,7 +4,7 @@ import { afterAll, expect, vi } from "vitest";
 import { killChildren } from "../../test/support/child.ts";
 import { IS_DEEP } from "../../test/support/depth.ts";
 import { removeFolders } from "../../test/support/folder.ts";
-import { hideStalls } from "../../test/support/stalls.ts";
+import { hideStalls } from "./stalls.ts";
 import { cpuSeconds } from "./file-times.ts";
 
 // Only the deep tests look for new counterexamples in properties that have no seed of their own.

@@ -8,7 +8,7 @@ import { type CommandOptions, type CommandResult, runCommand } from "../../suppo
 import { startTestServer } from "../../support/test-server.ts";
 import { serverForEach } from "../../support/server-fixture.ts";
 import { temporaryFolder } from "../../support/folder.ts";
-import { reportStalls } from "../../support/stalls.ts";
+import { reportStalls } from "../../../tools/test/stalls.ts";
 
 const server = serverForEach();
 let directory: string;
