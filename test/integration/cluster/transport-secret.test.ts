@@ -16,6 +16,7 @@ import { clientOptions, serverOptions } from "../../../node/transport/tcp/pre-sh
 import { NameResolver } from "../../../node/transport/tcp/resolver.ts";
 import { TcpTransport } from "../../../node/transport/tcp/transport.ts";
 import type { Meeting, TransportIdentity } from "../../../node/transport/transport.ts";
+import { freePort } from "../../support/free-port.ts";
 import {
   close,
   connected,
@@ -139,7 +140,8 @@ it.each([
 it.runIf(networkInterfaces()["lo"]?.some(({ address }) => address === "::1"))(
   "the secret also applies to the second address of a name",
   async () => {
-    const [a, b] = [await start(1, BOTH), await start(2, OLD, "https://[::1]:0")];
+    // `localhost` tries 127.0.0.1 first, where another server could have the port that the system picks on ::1.
+    const [a, b] = [await start(1, BOTH), await start(2, OLD, `https://[::1]:${await freePort()}`)];
     expect(await meet(a, b.url.replace("[::1]", "localhost"))).toMatchObject({ type: "met" });
   },
 );

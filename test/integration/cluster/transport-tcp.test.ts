@@ -19,13 +19,14 @@ import {
   startMember,
   text,
 } from "../../conformance/transport.suite.ts";
+import { freePort } from "../../support/free-port.ts";
 import { Prng } from "../../support/prng.ts";
 import { until } from "../../support/wait.ts";
 
 async function start(
   number: number,
   limits: Partial<TransportLimits> = {},
-  host = "127.0.0.1",
+  address = "127.0.0.1:0",
 ): Promise<Member & Pick<TcpTransport, "statistics" | "sendAside"> & { log: string[] }> {
   const log: string[] = [];
   const note = (message: string, fields?: Readonly<Record<string, unknown>>) => {
@@ -33,7 +34,7 @@ async function start(
   };
   const logger = { debug: note, info: note, warn: note };
   const transport = new TcpTransport({
-    listenUrls: [`http://${host}:0`],
+    listenUrls: [`http://${address}`],
     identity: identity(number),
     logger,
     limits: { ...PATIENT, ...limits },
@@ -342,7 +343,8 @@ describe("dialling", () => {
   });
 
   it("reaches IPv6 addresses and localhost", async () => {
-    const [a, b] = [await start(1), await start(2, {}, "[::1]")];
+    // `localhost` tries 127.0.0.1 first, where another server could have the port that the system picks on ::1.
+    const [a, b] = [await start(1), await start(2, {}, `[::1]:${await freePort()}`)];
     expect(b.urls[0]).toMatch(/^http:\/\/\[::1\]:\d+$/);
     expect(await probe(a.transport, b.urls)).toMatchObject({ memberId: b.id });
     expect(await probe(a.transport, [`http://localhost:${portOf(b)}`])).toMatchObject({ memberId: b.id });
