@@ -1,4 +1,4 @@
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -32,9 +32,16 @@ for (const name of ["SIGINT", "SIGTERM"] as const)
     signal(name);
   });
 
+function hasStoppedProcess(): boolean {
+  const table = execFileSync("ps", ["-A", "-o", "pgid=", "-o", "stat="], { encoding: "utf8" });
+  return new RegExp(`^ *${-group} +T`, "m").test(table);
+}
+
 let pauses = 0;
 const over = ended.then(() => true);
 while (!(await Promise.race([over, delay(Number(values.every) * 1000, false)]))) {
+  // The end of a pause would also resume a process that a test has stopped.
+  if (hasStoppedProcess()) continue;
   signal("SIGSTOP");
   await delay(PAUSE_MS);
   signal("SIGCONT");
