@@ -109,6 +109,13 @@ const handoverWrites = (round: number): readonly HubRequest[] => [
   { ...get(`/v1/people/sandbox:buyer/messages/notice-${round}`), until: '"status":"read"' },
 ];
 
+/** Leaves a private note, a deleted one, and a saved reply. */
+const staffWrites = (round: number): readonly HubRequest[] => [
+  ...["kept", "deleted"].map((id) => post(`${ANN}/notes`, { id: `${id}-${round}`, text: `Note ${round}` })),
+  remove(`${ANN}/notes/deleted-${round}`),
+  json("PUT", `/v1/saved-replies/hours-${round}`, { text: "We are open from 9 to 5." }),
+];
+
 /** The first round ends in Parquet files. The second changes some of those messages, and stays in the journal. */
 export function hubWrites(round: 1 | 2): readonly HubRequest[] {
   const [group, erased] = ["/v1/people/group:hikers", `/v1/people/erased-${round}`];
@@ -138,6 +145,7 @@ export function hubWrites(round: 1 | 2): readonly HubRequest[] {
     ...turnWrites(round),
     ...directoryWrites(round),
     ...handoverWrites(round),
+    ...staffWrites(round),
   ];
 }
 
@@ -155,6 +163,7 @@ export function hubQuestions(round: 1 | 2, files: readonly string[], tokens: Tok
     ...["/v1/me", "/v1/people?heldBy=kim", "/v1/people/sandbox:buyer/messages", "/v1/accounts/promo"].map((path) =>
       get(path, bearer(tokens.agent)),
     ),
+    ...[`${ANN}/notes`, "/v1/saved-replies"].map((path) => get(path, bearer(tokens.agent))),
     ...["campaigns", `campaigns/sale-${round}/failed`, "endpoints/broken-bot/failed"].map((path) => get(`/v1/${path}`)),
     ...["/v1/me", `${ANN}/messages?conversation=ai`, `${ANN}/messages/edited-1`].map((path) =>
       get(path, bearer(tokens.narrow)),

@@ -159,6 +159,19 @@ const HANDOVERS: readonly HubRequest[] = [
   post("/v1/sign-in", { name: "nobody", password: "correct horse battery" }),
 ];
 
+const INBOX: readonly HubRequest[] = [
+  post(`${UMA}/notes`, { id: "n", text: "Prefers email" }),
+  ...[get(`${UMA}/notes?linked=true`), get("/v1/notes"), remove(`${UMA}/notes/n`), get(`${UMA}/notes`)],
+  json("PUT", "/v1/saved-replies/hours", { text: "We are open from 9 to 5." }),
+  ...[get("/v1/saved-replies"), remove("/v1/saved-replies/hours")],
+  ...[json("PATCH", "/v1/me", { displayName: "Kim" }), get("/v1/me/permissions?person=sandbox:uma&account=help")],
+  ...[get("/v1/search?search=refund"), get("/v1/accounts/pagers/reply-rules?to=5551")],
+  say("help", "vic", "A human, please"),
+  nextTurn("careful", { leaseMs: 120_000 }),
+  ...[post("/v1/endpoints/careful/handover", { lease }), post("/v1/endpoints/careful/confirm", { leases })],
+  get("/v1/people/sandbox:vic"),
+];
+
 const call = (method: string, ...messages: readonly object[]) => ({ service: "concord.hub.v1.Hub", method, messages });
 const person = "eve";
 
@@ -203,6 +216,7 @@ const COMMANDS: readonly HubRequest[] = [
   ["send", "promo", "--csv=<folder>/customers.csv", "--column=phone", "--campaign=may", "Hi {{name}}", "--dry-run"],
   ["campaign", "show", "spring"],
   ["campaign", "pause", "unknown"],
+  ["site", "list"],
   ["cancel", "sandbox:lee", "offer"],
   ["erase", "kim", "--alone", "--remove-opt-out"],
 ].map((words) => ({ argv: ["hub", ...words, "--output=json"] }));
@@ -215,6 +229,7 @@ export const HUB_REQUESTS: readonly HubRequest[] = [
   ...CHANGES,
   ...TURNS,
   ...HANDOVERS,
+  ...INBOX,
   ...GRPC,
   ...COMMANDS,
 ];
