@@ -3855,7 +3855,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: ghcr.io/concord-kv/concord:0.5.0
+          image: ghcr.io/concord-kv/concord:0.6.0
           imagePullPolicy: IfNotPresent
           command:
             - concord

@@ -327,7 +327,7 @@ export interface Connector<Settings = Record<string, unknown>> {
    *
    * @default "0.3.0"
    */
-  readonly writtenFor?: "0.2.0" | "0.3.0" | "0.4.0" | "0.5.0";
+  readonly writtenFor?: "0.2.0" | "0.3.0" | "0.4.0" | "0.5.0" | "0.6.0";
   /** A JSON Schema of an object. `writeOnly: true` marks a secret. */
   readonly settings: TSchema;
   readonly limits: Limits;

@@ -2,7 +2,7 @@ import type { Connector } from "./connector.ts";
 
 type Release = NonNullable<Connector["writtenFor"]>;
 
-const RELEASES: readonly Release[] = ["0.2.0", "0.3.0", "0.4.0", "0.5.0"];
+const RELEASES: readonly Release[] = ["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"];
 /** The release that added each member after 0.2.0. Every new member needs an entry. A `step` returns a generator. */
 const ADDED: Readonly<
   Partial<Record<keyof Connector, Release | `${Release} ${"step" | "number" | "boolean" | "string"}`>>

@@ -4,7 +4,7 @@ type Version = readonly [major: number, minor: number, patch: number];
 type MachineVersions = Pick<MemberReport, "machineVersion" | "machineVersionMax">;
 
 /** The highest machine version that all builds of an earlier minor version support. */
-const MACHINE_VERSIONS: Readonly<Record<string, number>> = { "0.1": 1, "0.2": 2, "0.3": 2, "0.4": 2 };
+const MACHINE_VERSIONS: Readonly<Record<string, number>> = { "0.1": 1, "0.2": 2, "0.3": 2, "0.4": 2, "0.5": 2 };
 
 /** Parses the version in an image's tag. Returns undefined for other tags, such as `latest` or a commit hash. */
 export function versionOf(image: string): Version | undefined {
