@@ -1,4 +1,4 @@
-// Loaded into a hub with `--import`. On each message it reports the most processor time that one iteration of the event
+// Loaded into a server with `--import`. On each message it reports the most processor time that one iteration of the event
 // loop has taken since the last. Unlike a wait, that figure does not depend on what else the machine is doing.
 
 let [longestMs, last] = [0, process.threadCpuUsage()];
