@@ -18,7 +18,7 @@ jobs:
       fail-fast: false
       matrix:
         script:
-          - check -- --mode=all
+          - check
           - test:coverage
           - contract
           - test:console
@@ -29,6 +29,8 @@ jobs:
           - test:deep -- --shard=3/3
     env:
       CONCORD_TEST_KAFKA: required
+      # Without a base, `check` runs the tests of all products.
+      CONCORD_TEST_BASE: ""
     steps:
       - uses: actions/checkout@v5
         with:
@@ -100,7 +102,7 @@ jobs:
       - run: npm ci
       - run: docker build --tag "$CONCORD_IMAGE" .
       - run: |
-          commit=$(jq --raw-output .commit test/compat/released/0.4.0/release.json)
+          commit=$(jq --raw-output .commit test/compat/released/0.5.0/release.json)
           git archive "$commit" | docker build --tag "$CONCORD_E2E_PREVIOUS" -
       - run: test/e2e/kind-with-tools.sh >>"$GITHUB_ENV"
       - run: npm run e2e -- --level full test/e2e/${{ matrix.file }}.test.ts

@@ -1,13 +1,13 @@
 /**
- * The groups of ordinary tests that do not fit into the six minutes of `npm test`. They run with `--mode=all`, as in CI,
- * and when an argument names their files. The rules for durability, erasure and permissions do not belong here.
+ * The groups of ordinary tests that do not fit into the six minutes of `npm test`. `npm run check` runs them, and so
+ * does an argument that names their files. Durability, erasure, permissions and released data do not belong here.
  */
 export const LEFT_OUT: readonly string[] = [
   // These need Kafka, Python or Helm.
   "test/**/*{kafka,python,chart}*.test.ts",
-  // These are the store's integration tests, except those of permissions.
+  // These are the store's integration tests, except those of permissions and releases.
   "test/integration/*.test.ts",
-  "test/integration/!(access)/*.test.ts",
+  "test/integration/!(access|released)/*.test.ts",
   // These run the whole operator against a fake API server.
   "test/operator/*.test.ts",
   "test/model/operator-plan.test.ts",

@@ -3,11 +3,14 @@ import { join } from "node:path";
 import { defineConfig, type ViteUserConfig } from "vitest/config";
 import { parseCLI } from "vitest/node";
 import { POLL } from "../../test/support/wait.ts";
+import { changedFiles, changedProducts } from "./changes.ts";
 import { LEFT_OUT } from "./groups.ts";
+import { PRODUCTS, type Project, projectOf, ROOT, testFiles } from "./projects.ts";
 
 /** These run last. One checks the requests that other tests recorded, and the other needs the cores for its faults. */
 const LAST = ["test/operator/rbac.test.ts", "test/hub/chaos/chaos.test.ts"];
-const ELSEWHERE = ["**/node_modules/**", "dist/**", "test/e2e/**", "test/compat/**", "test/console/journeys/**"];
+/** These have their own commands. */
+const ELSEWHERE = /^test\/(e2e|compat|console\/journeys)\//;
 const tool = (name: string): string => new URL(name, import.meta.url).pathname;
 
 /**
@@ -45,7 +48,7 @@ export const SLOW_TIMEOUT_MS = 1_800_000;
 
 /** Settings shared by all runs. */
 export const SHARED = {
-  root: new URL("../..", import.meta.url).pathname,
+  root: ROOT,
   reporters: ["default", tool("file-times.ts"), ...JUNIT],
   // The timeouts only catch hangs, since a busy machine can be ten times slower. Benchmarks measure speed.
   testTimeout: 300_000,
@@ -65,21 +68,26 @@ export const SHARED = {
   globalSetup: [tool("fresh-program.ts"), tool("run-folders.ts")],
 } satisfies ViteUserConfig["test"];
 
-/** The hub's tests are a project of their own, so that `npm test -- --project=hub` runs only them. */
-export const HUB_TESTS = ["hub/**/*.test.ts", "test/hub/**/*.test.ts"];
+/** Returns the ordinary test files of a project. */
+export const testsOf = (project: Project): string[] =>
+  testFiles().filter((path) => !ELSEWHERE.test(path) && projectOf(path) === project);
 
+// By default, this runs the quick tests. `--mode=changed` runs every test of what has changed, and `--mode=all` the
+// tests of all products.
 export default defineConfig(({ mode }) => {
   const namesFiles = parseCLI(["vitest", ...process.argv.slice(2)]).filter.length > 0;
-  const exclude = [...ELSEWHERE, ...(mode === "all" || namesFiles ? [] : LEFT_OUT)];
+  const exclude = mode === "all" || mode === "changed" || namesFiles ? [] : [...LEFT_OUT];
+  const names: Project[] = [...(mode === "changed" ? changedProducts(changedFiles()) : PRODUCTS), "shared"];
+  if (mode === "changed") console.log(`Running all tests of: ${names.join(", ")}`);
   // With order 0 and a single worker, vitest would run a group after all others.
-  const project = (name: string, include: string[], others: string[], groupOrder = 1) => ({
+  const project = (name: string, include: string[], groupOrder: number) => ({
     extends: true as const,
-    test: { name, include, exclude: [...exclude, ...others], sequence: { groupOrder } },
+    test: { name, include, exclude, sequence: { groupOrder } },
   });
+  const last = LAST.filter((path) => names.includes(projectOf(path)));
   const projects = [
-    project("main", ["{common,node,operator,test}/**/*.test.ts"], [...HUB_TESTS, ...LAST]),
-    project("hub", HUB_TESTS, LAST),
-    project("last", LAST, [], 2),
+    ...names.map((name) => project(name, testsOf(name).filter((path) => !last.includes(path)), 1)),
+    project("last", last, 2),
   ];
   // Ordinary tests wait more than the long sizes do. With one extra worker, a third of two cores would stay idle.
   return { test: { ...SHARED, maxWorkers: availableParallelism() + 2, projects } };

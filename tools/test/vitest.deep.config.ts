@@ -1,13 +1,7 @@
-import { globSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { defineConfig } from "vitest/config";
+import { longTestFiles } from "./long-tests.ts";
 import { PartSequencer } from "./shards.ts";
 import { SHARED, SLOW_TIMEOUT_MS } from "./vitest.config.ts";
-
-// Only the files that have a long size run here, with more seeds, faults and kills.
-const include = globSync("{common,node,operator,hub,test}/**/*.test.ts", { cwd: SHARED.root }).filter((path) =>
-  /\b(IS_DEEP|sized)\b.*support\/depth\.ts/.test(readFileSync(join(SHARED.root, path), "utf8")),
-);
 
 /** Its checks excuse a duplicate only near a fault, and other tests on the same cores would stall its servers. */
 const ALONE = "test/hub/chaos/chaos.test.ts";
@@ -24,7 +18,7 @@ export default defineConfig({
     projects: [
       {
         extends: true,
-        test: { name: "all", include: include.filter((path) => path !== ALONE), sequence: { groupOrder: 1 } },
+        test: { name: "all", include: longTestFiles().filter((path) => path !== ALONE), sequence: { groupOrder: 1 } },
       },
       { extends: true, test: { name: "alone", include: [ALONE], sequence: { groupOrder: 2 } } },
     ],
