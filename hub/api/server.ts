@@ -249,7 +249,7 @@ class Router {
     let failure: unknown;
     try {
       if (response.socket === null && !exchange.usage.multiplex()) request.socket.destroy();
-      // The caller is not known yet, so requests are scheduled by token. Those without a token share one lane.
+      // The caller is not known yet, so requests are scheduled by token. Those without a token share one flow.
       exchange.usage.size = isShort(request) ? "short" : "any";
       await callerSlice(request.headers.authorization ?? "", exchange.usage.size === "short" ? "gathered" : "any");
       if (request.method === "GET" && request.socket.destroyed) throw cancelled();

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ConcordError } from "../../common/errors.ts";
-import { Lanes } from "../load/lanes.ts";
+import { CallerQueues } from "../load/caller-queues.ts";
 import { LIMITS } from "../history/model/limits.ts";
 import { fitted, MEMORY_BYTES } from "../load/memory.ts";
 import { ANONYMOUS, type Hold, Pool } from "../load/pool.ts";
@@ -28,7 +28,7 @@ export const MEMORY_DIVISORS = { running: 128, transfers: 8 } as const;
 const PAGE_BYTES = 512 * KIB;
 /** The most concurrent requests for a person's token, because any request can load a file or parse a large message. */
 export const PERSON_REQUESTS = 4;
-/** The minimum memory charged for a running operation. An append can create a person, who then gets their own lane. */
+/** The minimum memory charged for a running operation. An append can create a person, who then gets their own flow. */
 export const RUNNING_BYTES: Readonly<Record<string, number>> = {
   list: PAGE_BYTES,
   context: PAGE_BYTES,
@@ -61,7 +61,7 @@ export class Shares {
   readonly unread = new Pool(fitted(UNREAD_BYTES), "memory for responses");
   readonly transfers = new Pool(MEMORY_BYTES / MEMORY_DIVISORS.transfers, "memory for transfers");
   readonly followers = new Pool(LIMITS.followers, "followers");
-  readonly running = new Lanes(MEMORY_BYTES / MEMORY_DIVISORS.running);
+  readonly running = new CallerQueues(MEMORY_BYTES / MEMORY_DIVISORS.running);
   readonly connections = new Connections();
   readonly space: Space;
 

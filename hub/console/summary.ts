@@ -5,7 +5,10 @@ import { isOutgoing, readable } from "./text.ts";
 
 const PREVIEW_SOURCE_LENGTH = 2000;
 
-/** Returns the format in which the customer saw a message. In their own, Markdown could disguise a link's target. */
+/**
+ * Returns the format in which the customer saw a message. A customer's messages stay plain text, because Markdown could
+ * disguise a link.
+ */
 export const formatOf = (message: Message): string | undefined => (isOutgoing(message) ? message.format : undefined);
 
 /** Returns a message as plain text, for previews and quotes. Only its beginning is needed. */

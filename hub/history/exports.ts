@@ -85,7 +85,7 @@ export function defineExport(
       return { ...withoutInternals(found), ...(view.hasAttributes && found), linked };
     }
     const noted = view.hasNotes === true && historyId !== undefined ? [{ pseudonym, id: historyId }] : [];
-    return { source: { lane: pseudonym, read }, files: files(), describe: info, notes: () => notes.of(noted) };
+    return { source: { flow: pseudonym, read }, files: files(), describe: info, notes: () => notes.of(noted) };
   }
   return runner.defineUse("export", ({ pseudonym, key, tail }, scope: ExportScope | undefined) => {
     const { covered = [], others = [], hasAttributes = false, hasNotes, partial, missing } = scope ?? {};

@@ -33,7 +33,7 @@ test("a short queue does not wait for a long one, nor a caller for many people",
   expect(order).toHaveLength(101);
 });
 
-test("lanes that take long steps wait for one that does not", async () => {
+test("flows that take long steps wait for one that does not", async () => {
   const order: string[] = [];
   let late: Promise<unknown> | undefined;
   const run = async (name: string): Promise<void> => {
@@ -41,11 +41,11 @@ test("lanes that take long steps wait for one that does not", async () => {
       await personSlice(name);
       order.push(name);
       work(round === 0 ? 50 : 11);
-      // By now every lane has taken a long step, and is waiting for another.
+      // By now every flow has taken a long step, and is waiting for another.
       if (round === 1) late ??= Promise.resolve(personSlice("light")).then(() => order.push("light"));
     }
   };
-  // With the slice used up, the lanes start one at a time.
+  // With the slice used up, the flows start one at a time.
   await callerSlice("first");
   work(5);
   await Promise.all(["a", "b", "c", "d"].map(run));
@@ -53,7 +53,7 @@ test("lanes that take long steps wait for one that does not", async () => {
   expect(order.indexOf("light")).toBe(5);
 });
 
-test("a lane that takes long steps waits while connections are being accepted", async () => {
+test("a flow that takes long steps waits while connections are being accepted", async () => {
   const step = async (): Promise<void> => {
     await personSlice("exporting");
     work(50);
@@ -74,13 +74,13 @@ test("a lane that takes long steps waits while connections are being accepted", 
   await next;
 });
 
-test("short requests of one lane take each stage together, in groups that leave time slices for other lanes", async () => {
+test("short requests of one flow take each stage together, in groups that leave time slices for other flows", async () => {
   const order: string[] = [];
-  const run = async (lane: string, size: Size): Promise<void> => {
-    await callerSlice(lane, size);
-    order.push(lane.toUpperCase());
+  const run = async (flow: string, size: Size): Promise<void> => {
+    await callerSlice(flow, size);
+    order.push(flow.toUpperCase());
     await Promise.resolve();
-    order.push(lane);
+    order.push(flow);
   };
   const short = Array.from({ length: 34 }, () => run("x", "gathered"));
   await Promise.all([...short, run("x", "any"), run("x", "any"), run("y", "gathered")]);
@@ -92,22 +92,22 @@ test.each([
   ["short", 45, true],
   ["any", 20, true],
 ] as const)(
-  "after steps of %s requests that take %i ms, the lane yields to connections: %s",
+  "after steps of %s requests that take %i ms, the flow yields to connections: %s",
   async (size, ms, yields) => {
-    const lane = `${size} ${ms}`;
+    const flow = `${size} ${ms}`;
     for (let step = 0; step < 4; step++) {
-      await callerSlice(lane, size);
+      await callerSlice(flow, size);
       work(ms);
       await setImmediate();
     }
     noteConnection();
-    const slice = callerSlice(lane, size);
+    const slice = callerSlice(flow, size);
     expect(slice !== undefined).toBe(yields);
     await slice;
   },
 );
 
-test("a step in which the process was paused does not count against its lane", async () => {
+test("a step in which the process was paused does not count against its flow", async () => {
   for (let step = 0; step < 4; step++) {
     await callerSlice("paused");
     work(100);

@@ -1,23 +1,24 @@
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 
-// Divides the time of the event loop. Work runs at once while the current iteration is short, and otherwise waits in
-// its lane. Lanes are served in rotation, so a long queue in one delays the others by a single step.
+// Divides the time of the event loop. A flow is the work of one caller or person. Work runs at once while the current
+// iteration is short, and otherwise waits in its flow. Flows are served in rotation, so a long queue in one delays the
+// others by a single step.
 //
-// A request needs many iterations, and could meet a long step in each. So a lane that has taken long steps is "heavy"
-// for a while: it is served after the others, and all heavy lanes rest after each long step.
+// A request needs many iterations, and could meet a long step in each. So a flow that has taken long steps is "heavy"
+// for a while: it is served after the others, and all heavy flows rest after each long step.
 //
-// A lane's short requests are resumed in groups. They then pass each stage together, while its code is in the
+// A flow's short requests are resumed in groups. They then pass each stage together, while its code is in the
 // processor's caches, which saves a quarter of their time.
 
 const SLICE_MS = 5;
 const LONG_STEP_MS = 2 * SLICE_MS;
 /** The longest rest. It lets the requests that arrived during a long step finish. */
 const REST_MS_MAX = 40;
-/** A lane is heavy once its long steps add up to this. A single one can be a pause of the garbage collector. */
+/** A flow is heavy once its long steps add up to this. A single one can be a pause of the garbage collector. */
 const HEAVY_MS = 50;
-/** A lane's long steps are forgotten this long after the last one. */
+/** A flow's long steps are forgotten this long after the last one. */
 const FORGET_MS = 3000;
-/** While connections are being accepted, waiting lanes get a slice only this often. */
+/** While connections are being accepted, waiting flows get a slice only this often. */
 const ACCEPT_PAUSE_MS = { light: 10, heavy: 100 } as const;
 
 /** The most short requests in one step. */
@@ -41,16 +42,16 @@ const SHORT_BYTES = 2048;
 /** Classifies work by the size of its input. */
 export const sizeOf = (bytes: number): Size => (bytes <= SHORT_BYTES ? "short" : "any");
 
-/** The waiting work of each lane, in the order in which the lanes are served. */
-type Lanes = Map<string, Map<() => void, Size>>;
+/** The waiting work of each flow, in the order in which the flows are served. */
+type Flows = Map<string, Map<() => void, Size>>;
 
 /**
- * Serves lanes in rotation. All people's lanes together get every second step, because one caller can start work for
+ * Serves flows in rotation. All people's flows together get every second step, because one caller can start work for
  * many people.
  */
 class Rotation {
-  readonly callers: Lanes = new Map();
-  readonly people: Lanes = new Map();
+  readonly callers: Flows = new Map();
+  readonly people: Flows = new Map();
   readonly pauseMs: number;
   readonly #group: number;
   servedMs = -Infinity;
@@ -67,8 +68,8 @@ class Rotation {
 
   resumeNext(): void {
     this.#isPeopleNext = this.callers.size === 0 || (this.people.size > 0 && !this.#isPeopleNext);
-    const lanes = this.#isPeopleNext ? this.people : this.callers;
-    for (const [lane, waiting] of lanes) {
+    const flows = this.#isPeopleNext ? this.people : this.callers;
+    for (const [flow, waiting] of flows) {
       let count = 0;
       for (const [resume, size] of waiting) {
         if (count > 0 && size === "any") break;
@@ -76,9 +77,9 @@ class Rotation {
         resume();
         if (size === "any" || ++count === this.#group) break;
       }
-      lanes.delete(lane);
-      if (waiting.size > 0) lanes.set(lane, waiting);
-      beginStep(lane, count > 1);
+      flows.delete(flow);
+      if (waiting.size > 0) flows.set(flow, waiting);
+      beginStep(flow, count > 1);
       return;
     }
   }
@@ -88,7 +89,7 @@ const LIGHT = new Rotation(ACCEPT_PAUSE_MS.light, GROUP);
 const HEAVY = new Rotation(ACCEPT_PAUSE_MS.heavy, 1);
 const LONG_STEPS = new Map<string, { readonly totalMs: number; readonly lastMs: number }>();
 let sliceStartMs: number | undefined;
-let stepLane: string | undefined;
+let stepFlow: string | undefined;
 let stepStartMs = 0;
 let longStepMs = LONG_STEP_MS;
 /** The processor time of this thread, at most one slice before the current step began. */
@@ -125,24 +126,24 @@ export async function inSlices<Result>(caller: string, steps: Steps<Result>): Pr
   }
 }
 
-function waitForSlice(kind: "callers" | "people", lane: string, size: Size = "any"): Promise<void> | undefined {
+function waitForSlice(kind: "callers" | "people", flow: string, size: Size = "any"): Promise<void> | undefined {
   const nowMs = performance.now();
   endStep(nowMs);
-  // A lane stays in its queue until that is empty, so that its work keeps its order.
-  const waiting = LIGHT[kind].get(lane) ?? HEAVY[kind].get(lane);
+  // A flow stays in its queue until that is empty, so that its work keeps its order.
+  const waiting = LIGHT[kind].get(flow) ?? HEAVY[kind].get(flow);
   if (waiting !== undefined) return new Promise((resolve) => waiting.set(resolve, size));
-  const isHeavy = longStepsMs(lane, nowMs) >= HEAVY_MS;
+  const isHeavy = longStepsMs(flow, nowMs) >= HEAVY_MS;
   if (size !== "gathered" && !(isHeavy && (rest !== undefined || hasAccepted)) && hasTime()) {
-    beginStep(lane, size !== "any");
+    beginStep(flow, size !== "any");
     return undefined;
   }
-  const waited = new Promise<void>((resolve) => (isHeavy ? HEAVY : LIGHT)[kind].set(lane, new Map([[resolve, size]])));
+  const waited = new Promise<void>((resolve) => (isHeavy ? HEAVY : LIGHT)[kind].set(flow, new Map([[resolve, size]])));
   serveSoon();
   return waited;
 }
 
-function longStepsMs(lane: string, nowMs: number): number {
-  const steps = LONG_STEPS.get(lane);
+function longStepsMs(flow: string, nowMs: number): number {
+  const steps = LONG_STEPS.get(flow);
   return steps === undefined || nowMs - steps.lastMs > FORGET_MS ? 0 : steps.totalMs;
 }
 
@@ -158,8 +159,8 @@ function hasTime(): boolean {
  */
 const afterStep = (callback: () => void): void => queueMicrotask(() => process.nextTick(callback));
 
-function beginStep(lane: string, mayBeGroup: boolean): void {
-  stepLane = lane;
+function beginStep(flow: string, mayBeGroup: boolean): void {
+  stepFlow = flow;
   stepStartMs = performance.now();
   if (stepStartMs - sample.atMs > SLICE_MS) sample = { atMs: stepStartMs, cpu: process.threadCpuUsage() };
   longStepMs = mayBeGroup ? LONG_GROUP_MS : LONG_STEP_MS;
@@ -172,20 +173,20 @@ function beginStep(lane: string, mayBeGroup: boolean): void {
 }
 
 function endStep(nowMs: number): void {
-  const lane = stepLane;
-  stepLane = undefined;
-  if (lane === undefined || nowMs - stepStartMs < longStepMs) return;
+  const flow = stepFlow;
+  stepFlow = undefined;
+  if (flow === undefined || nowMs - stepStartMs < longStepMs) return;
   // A step is not long because the process had no processor, as when it has used up the quota of its container.
   const { user, system } = process.threadCpuUsage(sample.cpu);
   const stepMs = Math.min(nowMs - stepStartMs, (user + system) / 1000);
   if (stepMs < longStepMs) return;
-  const totalMs = longStepsMs(lane, nowMs) + stepMs;
-  LONG_STEPS.set(lane, { totalMs, lastMs: nowMs });
+  const totalMs = longStepsMs(flow, nowMs) + stepMs;
+  LONG_STEPS.set(flow, { totalMs, lastMs: nowMs });
   for (const each of LONG_STEPS.keys()) if (longStepsMs(each, nowMs) === 0) LONG_STEPS.delete(each);
   if (totalMs < HEAVY_MS) return;
   for (const kind of ["callers", "people"] as const) {
-    const waiting = LIGHT[kind].get(lane);
-    if (waiting !== undefined && LIGHT[kind].delete(lane)) HEAVY[kind].set(lane, waiting);
+    const waiting = LIGHT[kind].get(flow);
+    if (waiting !== undefined && LIGHT[kind].delete(flow)) HEAVY[kind].set(flow, waiting);
   }
   clearTimeout(rest);
   rest = setTimeout(
@@ -205,7 +206,7 @@ function serveSoon(): void {
   setImmediate(() => void serve());
 }
 
-/** Gives a slice to the light lanes, and then one to the heavy lanes, which could otherwise starve. */
+/** Gives a slice to the light flows, and then one to the heavy flows, which could otherwise starve. */
 async function serve(): Promise<void> {
   const isAccepting = hasAccepted;
   hasAccepted = false;

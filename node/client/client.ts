@@ -81,8 +81,8 @@ class RemoteBackend implements StoreBackend {
     return this.#link.cluster.restores;
   }
 
-  get doubts(): number {
-    return this.#link.cluster.doubts;
+  get possibleRollbacks(): number {
+    return this.#link.cluster.possibleRollbacks;
   }
 
   async dispatch(request: SessionRequest, options: BackendOptions): Promise<BackendResponse> {

@@ -16,7 +16,7 @@ export const PROTOCOL_VERSION_MIN = 1;
 export const GIVEN_ID_VERSION = 2;
 /** The first version with `aside` frames. */
 export const ASIDE_VERSION = 4;
-/** The first version in which members compare their histories and their data. */
+/** The first version in which members compare their logs and their data. */
 export const MARKS_VERSION = 5;
 
 /**

@@ -294,7 +294,7 @@ function initialMembers(
   return members;
 }
 
-/** The default retention gives way to writes. One that the user has set does so only on request. */
+/** With the default retention, a full store compacts early. With another one, it does so only on request. */
 function autoCompaction(
   settings: Settings,
   given: ReadonlyMap<SettingName, string>,

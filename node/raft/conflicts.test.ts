@@ -163,7 +163,7 @@ test("disks of different ages from one history all get the newest data", () => {
 test.each<[string, Disk, Disk]>([
   ["differ at one index", { log: logOf("1@1 2@3") }, { log: logOf("1@1 2@4") }],
   ["have no index in common", { log: logOf("1@1 2@3 7@4"), uncommitted: 1 }, { base: 900, log: logOf("3@9") }],
-])("two histories that %s are reported, and neither gives way", (_, first, second) => {
+])("two logs that %s are reported, and neither is discarded", (_, first, second) => {
   const cores = new Cores();
   const members = [cores.start("a", first), cores.start("b", second)];
   cores.run();

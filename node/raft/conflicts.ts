@@ -1,5 +1,5 @@
 /**
- * Keeps members apart whose committed histories differ (adr/0073). They do not count, follow or elect each other, and
+ * Keeps members apart whose committed logs differ (adr/0073). They do not count, follow or elect each other, and
  * those with a majority outvote the others. A message without marks, such as an older release's, proves nothing.
  */
 import { fitOneLog } from "./marks.ts";
@@ -40,7 +40,7 @@ export function admits(state: CoreState, from: MemberId, message: Message): bool
   }
   if (committed === undefined || state.leadership === undefined || message.term !== state.term) return true;
   if (committed.index <= state.log.commit || state.log.marks.includes(committed)) return true;
-  // Either the sender has another history, or it has heard of a later leader. It does not count in both cases.
+  // Either the sender has another log, or it has heard of a later leader. It does not count in both cases.
   state.doubts.set(from, { mark: committed, term: state.term });
   return false;
 }
@@ -50,7 +50,7 @@ export function rejectLeader(state: CoreState, leader: MemberId): void {
   if (leader === state.leader) state.rejected = { leader, term: state.term };
 }
 
-/** Tells a member of another history to yield. The caller has confirmed the quorum since it found the conflict. */
+/** Tells a member with another log to yield. The caller has confirmed the quorum since it found the conflict. */
 export function outvote(state: CoreState, member: MemberId): void {
   if (state.leadership === undefined || state.isMember(member)) return;
   state.conflicts.set(member, { since: -Infinity, seenAt: state.now });
@@ -64,7 +64,7 @@ export function expireConflicts({ conflicts, now, options }: CoreState): void {
     if (now - seenAt >= REPORT_TIMEOUTS * options.electionTimeoutTicks) conflicts.delete(member);
 }
 
-/** Whether this member has the history of a leader that a majority has accepted. */
+/** Whether this member has the log of a leader that a majority has accepted. */
 export function isBacked({ leader, term, log, conflicts }: CoreState): boolean {
   return leader !== NONE && !conflicts.has(leader) && log.termAt(log.commit) === term;
 }
@@ -78,7 +78,7 @@ function baseOf(message: Message): Pick<Mark, "index" | "term"> | undefined {
   return message.type === "snapshotChunk" ? message.meta : undefined;
 }
 
-/** Whether an entry that `from` has committed is certainly not part of this member's history. */
+/** Whether an entry that `from` has committed is certainly not part of this member's log. */
 function isForeign(state: CoreState, from: MemberId, mark: Mark): boolean {
   const { log, term } = state;
   const own = log.marks.at(log.commit);
@@ -91,7 +91,7 @@ function isForeign(state: CoreState, from: MemberId, mark: Mark): boolean {
 }
 
 /**
- * Returns the size of this member's quorum if one has its history since the conflict with `other` began, and otherwise
+ * Returns the size of this member's quorum if one has its log since the conflict with `other` began, and otherwise
  * 0. A follower speaks for its leader, which the other side may refuse as a removed member.
  */
 function backingOf(state: CoreState, other: MemberId): number {
@@ -116,7 +116,7 @@ function handleNotice(state: CoreState, from: MemberId, notice: Notice): void {
 }
 
 /**
- * The two histories may have different voters. A voter yields only to a majority that was counted with it, or that is
+ * The two logs may have different voters. A voter yields only to a majority that was counted with it, or that is
  * as large as its own would be. A founder that was reverted to before the others joined is no such majority.
  */
 function mustYield(state: CoreState, { quorum, isVoter }: Notice): boolean {

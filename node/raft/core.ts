@@ -258,17 +258,17 @@ export class RaftCore {
     return this.#state.conflicts.size > 0;
   }
 
-  /** The members that have lately shown another history. */
+  /** The members that have lately shown another log. */
   get conflicts(): readonly MemberId[] {
     return [...this.#state.conflicts.keys()];
   }
 
-  /** Whether this member has the history of a leader that a majority has accepted. */
+  /** Whether this member has the log of a leader that a majority has accepted. */
   get isBacked(): boolean {
     return isBacked(this.#state);
   }
 
-  /** Whether a majority has another history, so that this member must give up its data. */
+  /** Whether a majority has another log, so that this member must give up its data. */
   get isOutvoted(): boolean {
     return this.#state.isOutvoted;
   }

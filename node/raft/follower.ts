@@ -147,7 +147,7 @@ function follows(state: CoreState, from: MemberId, { marks }: Message): boolean 
   return true;
 }
 
-/** Drops an uncommitted entry that has the index and term of the leader's, but belongs to another history. */
+/** Drops an uncommitted entry that has the index and term of the leader's, but belongs to another log. */
 function dropIfReused({ log }: CoreState, mark: Mark | undefined): void {
   if (mark === undefined || mark.index <= log.commit || log.termAt(mark.index) !== mark.term) return;
   if (!log.marks.includes(mark)) log.cutFrom(mark.index);

@@ -1,5 +1,5 @@
 /**
- * Marks identify a history, which an index and a term no longer do once reverted disks have used a term twice
+ * Marks identify a log, which an index and a term no longer do once reverted disks have used a term twice
  * (adr/0073). A mark needs only facts that the logs, checkpoints and snapshots of every release contain.
  */
 import { applyChange } from "./membership.ts";

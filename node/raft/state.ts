@@ -79,13 +79,13 @@ export class CoreState {
   /** The highest index that this member has acknowledged (according to a leader) but lacks, and when it was told. */
   lostIndex: Index = 0;
   lostAt = 0;
-  /** The members that have another history, each with the ticks at which that was first and last shown. */
+  /** The members that have another log, each with the ticks at which that was first and last shown. */
   readonly conflicts = new Map<MemberId, { readonly since: number; readonly seenAt: number }>();
   /** For each peer, an entry that it had committed and that this member lacked as the leader of `term`. */
   readonly doubts = new Map<MemberId, { readonly mark: Mark; readonly term: Term }>();
   /** A leader whose snapshot has contradicted this member's data. */
   rejected: { readonly leader: MemberId; readonly term: Term } | undefined;
-  /** A majority has another history, so this member must give up its data. */
+  /** A majority has another log, so this member must give up its data. */
   isOutvoted = false;
 
   /** Votes received in the current campaign. */

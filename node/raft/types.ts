@@ -117,7 +117,7 @@ export interface Mark extends Stamps {
   readonly members: number;
 }
 
-/** The sender's proof of its history. */
+/** The sender's proof of its log. */
 export interface Marks {
   /** Its last committed entry. */
   readonly committed: Mark | undefined;
@@ -181,11 +181,11 @@ type MessageBody =
       readonly known: KnownCommit;
     }
   | { readonly type: "timeoutNow"; readonly term: Term }
-  /** Tells the receiver that its committed history differs from the sender's. */
+  /** Tells the receiver that its committed log differs from the sender's. */
   | {
       readonly type: "conflict";
       readonly term: Term;
-      /** The size of the sender's quorum if one has its history, and otherwise 0. */
+      /** The size of the sender's quorum if one has its log, and otherwise 0. */
       readonly quorum: number;
       /** Whether the receiver is a voter in the sender's configuration. */
       readonly isVoter: boolean;
@@ -280,7 +280,7 @@ export type Input =
   | { readonly type: "campaign" }
   /** Makes the commit index durable now. Otherwise it is written with the next entries. */
   | { readonly type: "recordCommit" }
-  /** Outvotes a member that has an ID from another history. The leader must just have confirmed its quorum. */
+  /** Outvotes a member that has an ID from another log. The leader must just have confirmed its quorum. */
   | { readonly type: "foreignMember"; readonly member: MemberId }
   /** Continues as a member that no configuration has named yet. The old ID must be removed or dismissed. */
   | { readonly type: "takeNewId"; readonly id: MemberId };
@@ -358,7 +358,7 @@ export interface PeerStatus {
 }
 
 /**
- * Why a peer could not acknowledge a write now: it has another history, has lost acknowledged entries, has not been
+ * Why a peer could not acknowledge a write now: it has another log, has lost acknowledged entries, has not been
  * heard for several election timeouts, is receiving a snapshot, or takes that long to store a committed entry.
  */
 export type Replication = "diverged" | "rolledBack" | "silent" | "snapshot" | "behind";

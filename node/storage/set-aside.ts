@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import type { Disk } from "./disk.ts";
 
-/** Why a member cannot use its data: its log is unreadable, or its history conflicts with the majority's. */
+/** Why a member cannot use its data: its log is unreadable, or it conflicts with the majority's. */
 export type SetAsideReason = "damaged" | "diverged";
 
 /** Whether an entry of a data directory holds data that its member has set aside. */

@@ -9,7 +9,7 @@ import { ConcordNode } from "../../node/runtime/node.ts";
 import { scan } from "../../node/transfer/read-keys.ts";
 import { temporaryFolder } from "../support/folder.ts";
 
-// In these tests, history gives way to a burst of writes while something reads an older revision.
+// In these tests, a burst of writes has the history compacted early while something reads an older revision.
 
 const QUOTA_BYTES = 2_000_000;
 const KEYS = 1_200;

@@ -27,14 +27,12 @@ test.each([
 });
 
 test("no product's files import those of another, except the store's source", () => {
-  const crossing = FILES
-    .filter((path) => /\.tsx?$/.test(path) && projectOf(path) !== "shared")
-    .flatMap((path) =>
-      [...textOf(path).matchAll(/ from "(\.[^"]+)"/g)]
-        .map(([, target = ""]) => normalize(join(dirname(path), target)))
-        .filter((target) => !target.startsWith("node/") && !["shared", projectOf(path)].includes(projectOf(target)))
-        .map((target) => `${path} imports ${target}`),
-    );
+  const crossing = FILES.filter((path) => /\.tsx?$/.test(path) && projectOf(path) !== "shared").flatMap((path) =>
+    [...textOf(path).matchAll(/ from "(\.[^"]+)"/g)]
+      .map(([, target = ""]) => normalize(join(dirname(path), target)))
+      .filter((target) => !target.startsWith("node/") && !["shared", projectOf(path)].includes(projectOf(target)))
+      .map((target) => `${path} imports ${target}`),
+  );
   expect(crossing).toEqual([]);
 });
 

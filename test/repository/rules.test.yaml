@@ -76,7 +76,7 @@ tests:
           - { labels: '{alertname="ConcordNoSpace"}', value: 1 }
           - { labels: '{alertname="ConcordLeaderChangesOften"}', value: 1 }
           - { labels: '{alertname="ConcordDiskSlow"}', value: 1 }
-  - name: history gives way in a store that has space for its keys
+  - name: history is compacted early in a store that has space for its keys
     interval: 1m
     input_series:
       - { series: 'concord_store_bytes{namespace="a",concord_cluster="c",pod="1"}', values: 85x120 }

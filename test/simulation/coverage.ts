@@ -167,7 +167,7 @@ const WEEKS = [
   "a member restarts",
   "a burst of writes",
   "history is compacted after its retention",
-  "history gives way within its retention",
+  "history is compacted within its retention",
   "the store reports that it is full",
   "a backlog fills the store",
   "a worker drains a full store",

@@ -86,7 +86,13 @@ export default defineConfig(({ mode }) => {
   });
   const last = LAST.filter((path) => names.includes(projectOf(path)));
   const projects = [
-    ...names.map((name) => project(name, testsOf(name).filter((path) => !last.includes(path)), 1)),
+    ...names.map((name) =>
+      project(
+        name,
+        testsOf(name).filter((path) => !last.includes(path)),
+        1,
+      ),
+    ),
     project("last", last, 2),
   ];
   // Ordinary tests wait more than the long sizes do. With one extra worker, a third of two cores would stay idle.

@@ -73,12 +73,12 @@ export class SignIns {
     return expiresMs > Date.now() && timingSafeEqual(Buffer.from(given), Buffer.from(this.#deviceOf(name, expiresMs)));
   }
 
-  #inTurn<Result>(lane: string, work: () => Promise<Result>): Promise<Result> {
+  #inTurn<Result>(flow: string, work: () => Promise<Result>): Promise<Result> {
     if (this.#unknownDevices.waiting >= WAITING_MAX)
       throw new ConcordError("CONCORD_TOO_MANY_LOGINS", "Too many sign-ins are waiting. Retry later");
     return this.#unknownDevices.run(() => {
       const turn = pause(TURN_MS);
       return work().finally(() => turn);
-    }, lane);
+    }, flow);
   }
 }

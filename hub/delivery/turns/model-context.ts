@@ -14,7 +14,7 @@ import {
   quoteOf,
   type Row,
 } from "../../history/internal.ts";
-import { Lanes } from "../../load/lanes.ts";
+import { CallerQueues } from "../../load/caller-queues.ts";
 import { type Context, rowFor } from "../context.ts";
 import { fetchPicture, pictureLinksOf, pictureTypeOf } from "../receive/linked-pictures.ts";
 import { TURN_LIMITS } from "../turn-limits.ts";
@@ -33,7 +33,7 @@ const SEARCHED_ROWS = 10_000;
 /** A context waits this long for all the pictures that only their channel has. */
 const LINKS_MS = 5000;
 /** Bounds the pictures that all contexts of this process load at once. */
-const LOADING = new Lanes(2 * TURN_LIMITS.picturesBytes);
+const LOADING = new CallerQueues(2 * TURN_LIMITS.picturesBytes);
 /** The person has not seen these messages, or not completely. */
 const UNSEEN: readonly Message["status"][] = ["open", "interrupted", "failed"];
 

@@ -4,7 +4,7 @@ import { ConcordError } from "../../../common/errors.ts";
 import { gathered } from "../../cluster/hubs.ts";
 import type { Querying, SqlFormat } from "../model/backend.ts";
 import { checked, checkedName } from "../model/input.ts";
-import { Lanes } from "../../load/lanes.ts";
+import { CallerQueues } from "../../load/caller-queues.ts";
 import { fitted } from "../../load/memory.ts";
 import { leaveOut, missingField, type MissingPerson, requireComplete } from "../model/partial.ts";
 import { tooLarge } from "../model/plain-input.ts";
@@ -18,7 +18,7 @@ import { ALL_LIMITS, type JointSource, UNKNOWN, type Versions, WAY_OUT } from ".
 import { SqlRunner } from "../sql/runner.ts";
 import { PERSON_DEFAULTS } from "../sql/table.ts";
 import { Gatherer } from "./gatherer.ts";
-import { LANE } from "./pages.ts";
+import { FLOW } from "./pages.ts";
 import { periodOf } from "./period.ts";
 import { MessageSearcher } from "./search.ts";
 
@@ -42,9 +42,9 @@ export class Across {
   readonly #ofAll = new SqlRunner({ keepMs: KEEP_MS });
   /** Serializes queries over all people, so that they share their tables. Each caller has at most one in this queue. */
   readonly #running = new Mutex();
-  readonly #callers = new Lanes(1);
+  readonly #callers = new CallerQueues(1);
   readonly #waiting = new Map<string, number>();
-  readonly #exporters = new Lanes(2);
+  readonly #exporters = new CallerQueues(2);
   readonly #forget: (args: undefined) => Promise<void>[];
 
   constructor(people: LoadedPeople, runner: Runner, sql: SqlRunner, directory: PeopleDirectory) {
@@ -141,7 +141,7 @@ export class Across {
 
   async *#rowsOf(people: Versions, missing: MissingPerson[]): AsyncGenerator<string> {
     const lineOf = async (name: string): Promise<string> => {
-      await stepSlice(LANE);
+      await stepSlice(FLOW);
       const info = await this.#directory
         .find(this.#people.services.keys.pseudonymOf(name))
         .catch((error: unknown) => leaveOut(missing, name, error));

@@ -32,8 +32,8 @@ export interface Page {
 
 /** No further file is read for a page once its files and tails have this size. */
 const PAGE_BYTES = 2 ** 20;
-/** The lane that all reads across people share, so that together they get the time slices of one caller. */
-export const LANE = "\nall people";
+/** The flow that all reads across people share, so that together they get the time slices of one caller. */
+export const FLOW = "\nall people";
 
 /** Reads one page. Each message is in one page, and is at least as new as it was when the first page was requested. */
 export class PageReader {
@@ -59,7 +59,7 @@ export class PageReader {
   async read(starts: PageRequest["starts"]): Promise<Page> {
     const unread: Start[] = [];
     const stretches = await mapInParallel(starts, async (start) => {
-      await stepSlice(LANE);
+      await stepSlice(FLOW);
       if (isListed(this.#missing, start.name)) return [];
       const leave = (error: unknown): undefined => leaveOut(this.#missing, start.name, error);
       if (this.#bytes < PAGE_BYTES) return (await this.#person(start).catch(leave)) ?? [];

@@ -1,7 +1,7 @@
 import { mapInParallel } from "../../../common/concurrency.ts";
 import { isoTime } from "../../../common/text/iso-time.ts";
 import type { AtOwner } from "../../cluster/hubs.ts";
-import { Lanes } from "../../load/lanes.ts";
+import { CallerQueues } from "../../load/caller-queues.ts";
 import { checked } from "../model/input.ts";
 import { isListed, leaveOut, missingField, type MissingPerson } from "../model/partial.ts";
 import { type MessageMatch, MessageSearch, type SearchResult } from "../model/schema.ts";
@@ -51,7 +51,7 @@ export class MessageSearcher {
   readonly #gatherer: Gatherer;
   readonly #directory: PeopleDirectory;
   readonly #candidatesAt: AtOwner<Question, Candidates>;
-  readonly #callers = new Lanes(1);
+  readonly #callers = new CallerQueues(1);
 
   constructor(people: LoadedPeople, gatherer: Gatherer, directory: PeopleDirectory) {
     this.#people = people;

@@ -161,7 +161,7 @@ export class Flusher implements FlushControl {
     let room = BULK.queued / this.#people.services.hubs.ownership.claims.size;
     for (const person of failures.size > 0 ? partition.retaining : this.#mayBeDue(partition, nowMs)) {
       if (!this.#isDue(person, nowMs, oldestMs) && !failures.has(person.pseudonym)) continue;
-      const isBulk = person instanceof Dormant || person.isMereRecipient;
+      const isBulk = person instanceof Dormant || person.hasOnlyBulkMessages;
       if (!isBulk || (room -= 1) >= 0) this.#schedule(partition, person.pseudonym, isBulk ? this.#bulk : this.#due);
     }
   }

@@ -4,7 +4,7 @@ import { type Folder, isMissing } from "../../../common/objects/location.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { afterPolling } from "../../../common/event-loop.ts";
 import type { PersonKey } from "../keys/keys.ts";
-import { Lanes } from "../../load/lanes.ts";
+import { CallerQueues } from "../../load/caller-queues.ts";
 import { fitted, MEMORY_BYTES } from "../../load/memory.ts";
 import { footerBytes } from "./footer.ts";
 import { ParquetFile, readSummary } from "./format.ts";
@@ -36,7 +36,7 @@ export class ParquetFiles {
   readonly damaged = new Set<string>();
   readonly #folder: Folder;
   readonly #watchdog: Watchdog;
-  readonly #loads = new Lanes(MEMORY_BYTES);
+  readonly #loads = new CallerQueues(MEMORY_BYTES);
   readonly #summaries = new Cache<Summary>((summary) => summary.memoryBytes);
   readonly #contents = new Cache<ParquetFile>(({ summary: { size } }) => 10_000 + 2 * size.bytes + 200 * size.rows);
   /** The small files that a read of their footer has just returned whole. A read of their rows often follows at once. */

@@ -22,7 +22,7 @@ export const DORMANCY = {
 export const dormantPeopleMax = (): number => fitted(fitted(DORMANCY.people));
 
 /** The oldest journal entry that a person needs, and when that need began. */
-export interface Need extends JournalPoint {
+export interface OldestJournalEntry extends JournalPoint {
   readonly newBytes: number;
   readonly timeMs: number;
 }
@@ -61,13 +61,13 @@ const [ENCODER, DECODER] = [new TextEncoder(), new TextDecoder()];
 /** A person who waits for a flush and is not loaded, which takes a fraction of the memory. */
 export class Dormant {
   readonly pseudonym: string;
-  readonly needs: Need;
+  readonly needs: OldestJournalEntry;
   readonly lastChangeMs: number;
   /** The person's records, if they were in the journal when the partition was opened and have not been replayed. */
   readonly recovered: JournalSlice[] | undefined;
   readonly shrunk: Shrunk | undefined;
 
-  constructor(pseudonym: string, needs: Need, lastChangeMs = 0, shrunk?: Shrunk) {
+  constructor(pseudonym: string, needs: OldestJournalEntry, lastChangeMs = 0, shrunk?: Shrunk) {
     this.pseudonym = pseudonym;
     this.needs = needs;
     this.lastChangeMs = lastChangeMs;

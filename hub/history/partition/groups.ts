@@ -157,7 +157,7 @@ async function applyCopies(
   const key = await keyForWriting(member, name);
   const fromGroup = `${key.hash(`group ${group.id}`)}:`;
   for (const { row: source, isNew, isDelta } of copies) {
-    // All copies of a group share one lane, however many members it has.
+    // All copies of a group share one flow, however many members it has.
     await personSlice(group.id);
     // A copy has the id of its source, unless the member has another message with that id.
     const otherId = `ms_${key.hash(fromGroup + source.id)}`;

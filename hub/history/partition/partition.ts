@@ -260,7 +260,7 @@ export class Partition {
     person.users -= 1;
     if (person.users > 0) return;
     const isWaiting = person.needs !== undefined;
-    if (isWaiting && person.isLoaded && !person.isMereRecipient) return;
+    if (isWaiting && person.isLoaded && !person.hasOnlyBulkMessages) return;
     this.#active.delete(person.pseudonym);
     (isWaiting ? this.#resting : this.#idle).set(person.pseudonym, person);
   }
@@ -395,7 +395,7 @@ export class Partition {
 
   #shrink(person: Person): void {
     // An older hub that took this partition over would stop its writes until it had flushed most dormant people.
-    if (person.isLoaded && !(person.isMereRecipient && this.services.hubs.supports("dormantPeople")))
+    if (person.isLoaded && !(person.hasOnlyBulkMessages && this.services.hubs.supports("dormantPeople")))
       return void this.#active.set(person.pseudonym, person);
     this.#waiting.delete(person);
     this.#putDormant(person.shrink());

@@ -7,7 +7,7 @@ import type { Activity, FileIndex, FileState, Handling, PersonKey } from "../key
 import { ignore, Mutex } from "../../../common/concurrency.ts";
 import { ERASED, fileAt, fileNamed, resolveFiles, type StoredFile } from "../parquet/layout.ts";
 import { applyChange } from "./activity.ts";
-import { Dormant, type Need, pack, type State, unpack } from "./dormant.ts";
+import { Dormant, type OldestJournalEntry, pack, type State, unpack } from "./dormant.ts";
 import type { PersonListener } from "./listeners.ts";
 import { mayMention } from "./mentions.ts";
 import type { Partition } from "./partition.ts";
@@ -55,7 +55,7 @@ export class Person {
   readonly catchingUp = new Mutex();
   /** The operations and followers that keep this object in its partition. */
   users = 0;
-  needs: Need | undefined;
+  needs: OldestJournalEntry | undefined;
   lastChangeMs = 0;
   /** The caller of the latest write. Its share of space also pays for what follows, such as statuses and copies. */
   payer: string | undefined;
@@ -105,7 +105,7 @@ export class Person {
    * Whether the person has little more than a bulk message to flush, and nothing that makes the flush pressing, such as
    * old text that must leave the disk.
    */
-  get isMereRecipient(): boolean {
+  get hasOnlyBulkMessages(): boolean {
     const { rows, open, sending, copies, released } = this.tail;
     if (rows.size > BULK_TAIL.rows || open.size + sending.size + copies.length + released.size > 0) return false;
     let [hasBulk, bytes] = [false, 0];

@@ -22,7 +22,7 @@ import { changeHandling, checkSeen, saveHandling } from "./handling.ts";
 import { infoFrom, infoOf } from "./info.ts";
 import type { Links } from "./links.ts";
 import { inheritOptOut, optIn, optOut } from "./opt-outs.ts";
-import { LANE, Roster } from "./roster.ts";
+import { FLOW, Roster } from "./roster.ts";
 import { cursorOf, type Found, orderOf, placeIn, type Query, select } from "./selection.ts";
 
 /** The size limit of a person's attributes, chosen so that a list of 1,000 people fits into one page. */
@@ -198,7 +198,7 @@ export class PeopleDirectory {
   }
 
   async #itemOf(pseudonym: string, last: Wanted["last"], missing: MissingPerson[]): Promise<PersonInfo | undefined> {
-    await personSlice(LANE, "short");
+    await personSlice(FLOW, "short");
     try {
       const info = await this.find(pseudonym, { last, isForList: true });
       if (info?.missing !== undefined && !isListed(missing, info.name)) missing.push(...info.missing);

@@ -12,8 +12,8 @@ import type { Person } from "../partition/person.ts";
 import type { Services } from "../partition/services.ts";
 import { Cards } from "./cards.ts";
 
-/** The lane in which the directory's long jobs wait for their time slices. */
-export const LANE = "directory";
+/** The flow in which the directory's long jobs wait for their time slices. */
+export const FLOW = "directory";
 const BATCH_PEOPLE = 64;
 const QUIET_MS = 1000;
 
@@ -79,7 +79,7 @@ export class Roster {
   }
 
   async #refresh(partition: Partition, pseudonyms: readonly string[]): Promise<void> {
-    await personSlice(LANE);
+    await personSlice(FLOW);
     await mapInParallel(pseudonyms, async (pseudonym) => {
       const person = partition.acquire(pseudonym);
       let missing: MissingPerson | undefined;
@@ -145,7 +145,7 @@ function load({ services, claim, hasCurrentActivities }: Partition, roster: Rost
         const target = targets.get(services.hubs.partitionOf(pseudonym));
         if (target !== undefined) loadCard(target, pseudonym, open);
       }
-      await personSlice(LANE);
+      await personSlice(FLOW);
     }
   };
   targets.set(claim.number, { roster, isCurrent: hasCurrentActivities });
@@ -181,7 +181,7 @@ export async function readCards<Result>(
     const checked = roster.check(partition, stop.signal);
     await (waitMs === undefined ? checked : within(waitMs, checked).finally(() => stop.abort()));
   }
-  await personSlice(LANE);
+  await personSlice(FLOW);
   const result = read(roster);
   await partition.writer.durable.catch(ignore);
   partition.checkRunning();

@@ -14,7 +14,7 @@ async function* stream<Item>(items: Iterable<Item>) {
 function historyOf(texts: readonly string[] = []) {
   const base = { person: "ann", conversation: "default", time: "2027-01-05T23:30:00.000Z", status: "complete" };
   const messages = texts.map((text, at) => ({ ...base, id: `m${at + 1}`, position: at + 1, changed: at + 1, text }));
-  return { lane: "ann", messages, read: vi.fn(() => stream([messages.map((message) => JSON.stringify(message))])) };
+  return { flow: "ann", messages, read: vi.fn(() => stream([messages.map((message) => JSON.stringify(message))])) };
 }
 
 const attachment = (id: string, name: string, ...chunks: string[]): Download => ({

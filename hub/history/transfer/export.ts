@@ -13,8 +13,8 @@ import { personSlice } from "../../load/time-slices.ts";
 type Bytes = AsyncIterable<Uint8Array>;
 
 export interface ExportSource {
-  /** The lane in which the export waits for its time slices. */
-  readonly lane: string;
+  /** The flow in which the export waits for its time slices. */
+  readonly flow: string;
   /**
    * Yields the JSON of the live messages in order, without those that were added after the export began.
    *
@@ -130,7 +130,7 @@ async function* entries(history: Exported): AsyncGenerator<Entry> {
     if (characters <= KEPT_CHARACTERS) for (const lines of kept.splice(0)) yield Buffer.from(lines);
     else for await (const batch of evenBatches(source.read(), BATCH_CHARACTERS)) yield Buffer.from(linesOf(batch));
   }
-  yield { name: "messages.parquet", content: parquet(firstRead(), source.lane), compress: false };
+  yield { name: "messages.parquet", content: parquet(firstRead(), source.flow), compress: false };
   yield { name: "messages.jsonl", content: secondRead(), compress: true };
   const list: object[] = [];
   for await (const { id, name, type, bytes, content } of files) {
@@ -145,12 +145,12 @@ async function* entries(history: Exported): AsyncGenerator<Entry> {
 
 const linesOf = (batch: readonly string[]): string => `${batch.join("\n")}\n`;
 
-async function* parquet(batches: AsyncIterable<Message[]>, lane: string): Bytes {
+async function* parquet(batches: AsyncIterable<Message[]>, flow: string): Bytes {
   const columns = (messages: Message[]): ColumnSource[] => [...publicColumns(messages), ...contentColumns(messages)];
   const buffer = new ByteWriter();
   const writer = new ParquetWriter({ writer: buffer, schema: schemaOf(columns([])) });
   for await (const messages of batches) {
-    await personSlice(lane);
+    await personSlice(flow);
     await writer.write({ columnData: columns(messages), rowGroupSize: messages.length });
     yield buffer.getBytes().slice();
     // The writer tracks the offset in the file separately, so its buffer can be reused.

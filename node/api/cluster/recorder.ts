@@ -64,7 +64,7 @@ export class Recorder {
   #hasCaughtUp = false;
   #ledTerm = 0;
   #lastBackupMs = 0;
-  /** The size in each step, without the history that gives way to writes. */
+  /** The size in each step, without the history that may be compacted early. */
   #lastingSizes: readonly Size[] = [];
   #fullInMs: number | undefined;
 

@@ -8,30 +8,30 @@ const FIRST_REVISION = 1;
 
 /**
  * Keeps a client with its cluster, and moves it on to a cluster that was restored from that one (`adr/0048`). It also
- * records when the cluster has lost history under the same id (`adr/0077`).
+ * records when the cluster has lost entries under the same id (`adr/0077`).
  */
 export class ClusterIdentity {
   /** The ids of the clusters that the client has used. The last one is current. */
   readonly #used: string[] = [];
   #revisionSeen = 0;
-  /** The last connection to the current cluster whose history was checked. */
+  /** The last connection to the current cluster whose log was checked. */
   #checked: Pick<MemberConnection, "bookmark"> | undefined;
   #rollbacks = 0;
-  #doubts = 0;
+  #possibleRollbacks = 0;
 
   /** The number of restores and rollbacks that the client has followed. */
   get restores(): number {
     return Math.max(0, this.#used.length - 1) + this.#rollbacks;
   }
 
-  /** The number of times that the cluster has turned out to lack history that the client had seen. */
+  /** The number of times that the cluster has turned out to lack entries that the client had seen. */
   get rollbacks(): number {
     return this.#rollbacks;
   }
 
-  /** The number of reconnects after which the member could not prove that it has the same history. */
-  get doubts(): number {
-    return this.#doubts;
+  /** The number of reconnects after which the member could not prove that it has the same log. */
+  get possibleRollbacks(): number {
+    return this.#possibleRollbacks;
   }
 
   /** The newest revision that the program may know, since the last rollback. */
@@ -39,17 +39,17 @@ export class ClusterIdentity {
     return this.#revisionSeen;
   }
 
-  /** The point in the history that the next member must have. It is undefined if the client depends on none. */
+  /** The point in the log that the next member must have. It is undefined if the client depends on none. */
   get bookmark(): Bookmark | undefined {
     if (this.#checked === undefined || this.#revisionSeen === 0) return undefined;
     const { bookmark = NO_BOOKMARK } = this.#checked;
     return bookmark.revision >= this.#revisionSeen ? bookmark : { ...NO_BOOKMARK, revision: this.#revisionSeen };
   }
 
-  /** Continues with a member's history, after its verdict on `bookmark`. */
+  /** Continues with a member's log, after its verdict on `bookmark`. */
   follow(connection: Pick<MemberConnection, "url" | "bookmark">, verdict: Verdict): void {
     this.#checked = connection;
-    if (verdict !== "kept") this.#doubts += 1;
+    if (verdict !== "kept") this.#possibleRollbacks += 1;
     if (verdict !== "lost") return;
     const cause = `The cluster at ${connection.url} was rolled back, and has lost writes up to revision ${this.#revisionSeen}`;
     const effect =

@@ -10,7 +10,7 @@ import { RETRY_ANYWHERE, Attempts, RETRY_ELSEWHERE, retryBudgetMs } from "./atte
 import { ClusterIdentity } from "./cluster-identity.ts";
 import { Deadline } from "./deadline.ts";
 import { Failover, outageOf } from "./failover.ts";
-import { checkHistory } from "./history-check.ts";
+import { checkLog } from "./log-check.ts";
 import { errorOf, type MemberConnection } from "./member-connection.ts";
 import { writeSessions } from "./write-session.ts";
 
@@ -38,7 +38,7 @@ export interface LinkOptions {
 const BACKOFF_MS = 25;
 /** If a member has not accepted the connection after this fraction of the grace period, the next is dialed too. */
 const DIAL_DELAY = 1 / 6;
-/** Every request waits for the check of a member's history, so its delay stops growing after this many failures. */
+/** Every request waits for the check of a member's log, so its delay stops growing after this many failures. */
 const CHECK_BACKOFFS_MAX = 3;
 const CLUSTER_POLL_MS = 250;
 /** The maximum time that a member spends on a request. */
@@ -52,7 +52,7 @@ export class SessionLink {
   readonly cluster = new ClusterIdentity();
   readonly #options: LinkOptions;
   #current: MemberConnection | undefined;
-  /** Settles when the history of the current member has been checked, or its connection has closed. */
+  /** Settles when the log of the current member has been checked, or its connection has closed. */
   #checking: Promise<void> | undefined;
   #dialing: Promise<MemberConnection> | undefined;
   #waiting = 0;
@@ -103,7 +103,7 @@ export class SessionLink {
     const attempts = new Attempts(request, options, this.#writeSession);
     const begunAt = performance.now();
     const guard = this.#failover?.guard(timeoutMs, begunAt);
-    // A member reports its status whatever history it has, so the client does not rely on that revision.
+    // A member reports its status whatever log it has, so the client does not rely on that revision.
     const isStatus = request.type === "status";
     let last: ConcordError | undefined;
     // The bundler's replacement for `using` would cost a few percent of a read.
@@ -184,7 +184,7 @@ export class SessionLink {
   /**
    * Waits for a working connection.
    *
-   * @param mayBeUnchecked - does not wait for the check of the member's history
+   * @param mayBeUnchecked - does not wait for the check of the member's log
    * @throws ConcordError if the deadline expires or the link is closed.
    */
   async connection(deadline: Deadline, mayBeUnchecked = false): Promise<MemberConnection> {
@@ -343,7 +343,7 @@ export class SessionLink {
   async #check(connection: MemberConnection, bookmark: Bookmark): Promise<void> {
     for (let failures = 1; connection === this.#connected; failures += 1) {
       const sentAt = performance.now();
-      const verdict = await checkHistory(connection, bookmark);
+      const verdict = await checkLog(connection, bookmark);
       if (connection !== this.#current) return;
       if (typeof verdict === "string") {
         this.cluster.follow(connection, verdict);

@@ -40,8 +40,8 @@ export class RemoteWatch implements BackendWatch {
   #next: number;
   /** The number of rollbacks that preceded the history in which `#next` is a position. */
   #rollbacks: number;
-  /** The number of the link's doubts that this watch has settled. */
-  #doubts: number;
+  /** The number of possible rollbacks that this watch has checked. */
+  #possibleRollbacks: number;
   #replay: WatchReplay | undefined;
   /** The first revision that the watch has covered, or 0 until it has started. */
   #first = 0;
@@ -60,7 +60,7 @@ export class RemoteWatch implements BackendWatch {
     this.#mode = mode;
     this.#next = request.startRevision;
     this.#rollbacks = link.cluster.rollbacks;
-    this.#doubts = link.cluster.doubts;
+    this.#possibleRollbacks = link.cluster.possibleRollbacks;
     this.started = new Promise((resolve, reject) => {
       this.#begun = resolve;
       this.#failed = reject;
@@ -129,15 +129,16 @@ export class RemoteWatch implements BackendWatch {
   }
 
   #open(connection: MemberConnection): void {
-    const { rollbacks, doubts } = this.#link.cluster;
+    const { rollbacks, possibleRollbacks } = this.#link.cluster;
     if (this.#next > 0 && rollbacks !== this.#rollbacks) {
       this.#end(rolledBack());
       return;
     }
     this.#rollbacks = rollbacks;
-    const isInDoubt = doubts !== this.#doubts && this.#first > 0 && this.#first < this.#next;
-    this.#replay = isInDoubt ? new WatchReplay(this.#first, this.#next, this.#lastChange) : undefined;
-    if (!isInDoubt) this.#doubts = doubts;
+    const mayBeRolledBack =
+      possibleRollbacks !== this.#possibleRollbacks && this.#first > 0 && this.#first < this.#next;
+    this.#replay = mayBeRolledBack ? new WatchReplay(this.#first, this.#next, this.#lastChange) : undefined;
+    if (!mayBeRolledBack) this.#possibleRollbacks = possibleRollbacks;
     this.#connection = connection;
     const request = { ...this.#request, startRevision: this.#replay?.startRevision ?? this.#next, fragment: true };
     const listener: WatchListener = (message) => {
@@ -208,7 +209,7 @@ export class RemoteWatch implements BackendWatch {
 
   #endReplay(): void {
     this.#replay = undefined;
-    this.#doubts = this.#link.cluster.doubts;
+    this.#possibleRollbacks = this.#link.cluster.possibleRollbacks;
   }
 
   #deliver(connection: MemberConnection, revision: number): void {

@@ -183,7 +183,7 @@ export class RestConnection implements MemberConnection {
     if (status < 400) {
       const parsed = jsonOf(body);
       if (parsed === undefined) return this.#proxyResponse(id, 502);
-      // A status request is not rejected after a rollback, so its bookmark may be in another history.
+      // A status request is not rejected after a rollback, so its bookmark may be in another log.
       if (request.type !== "status" || request.bookmark !== undefined)
         this.#keep(parseBookmark(headers[BOOKMARK_HEADER]));
       const replayed = headers["concord-replayed"] === "true";

@@ -6,7 +6,7 @@ import { isSameBytes } from "../store/row.ts";
 const REVISIONS_MAX = 1000;
 
 /**
- * Compares the end of what a watch has delivered with the history of a member that could not prove that it is the same
+ * Compares the end of what a watch has delivered with the log of a member that could not prove that it is the same
  * (adr/0077). The watch starts again at its last change, which must also be the last one that the member repeats.
  */
 export class WatchReplay {

@@ -79,8 +79,8 @@ export interface StoreBackend {
   readonly rows?: typeof OWNED;
   /** The number of restores and rollbacks that a client has followed, or of an embedded member's changes of data. */
   readonly restores?: number;
-  /** The number of reconnects after which it is not proven that the cluster has the history that the client has seen. */
-  readonly doubts?: number;
+  /** The number of reconnects after which it is not proven that the cluster has the log that the client has seen. */
+  readonly possibleRollbacks?: number;
   /** Aborts with the cause, a ConcordError, if an embedded store fails. Closing the store does not abort it. */
   readonly failure?: AbortSignal;
   readonly clock?: StoreClock | undefined;

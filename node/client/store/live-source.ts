@@ -42,7 +42,7 @@ export class LiveSource {
   readonly #health = { isWatching: true, hasQuorum: true, hasHistory: true };
   #revision = 0;
   /** The backend's counters when the rows were listed. */
-  #listedAt: { readonly restores?: number | undefined; readonly doubts?: number | undefined } = {};
+  #listedAt: { readonly restores?: number | undefined; readonly possibleRollbacks?: number | undefined } = {};
   /** The number of times that a reload has begun. */
   #reloads = 0;
   /** Ends the current watch, so that the rows are listed again. */
@@ -59,8 +59,8 @@ export class LiveSource {
     return this.#listedAt.restores !== this.#backend.restores;
   }
 
-  get #isInDoubt(): boolean {
-    return this.isOfLostHistory || this.#listedAt.doubts !== this.#backend.doubts;
+  get #mayBeRolledBack(): boolean {
+    return this.isOfLostHistory || this.#listedAt.possibleRollbacks !== this.#backend.possibleRollbacks;
   }
 
   load(): Promise<void> {
@@ -73,7 +73,7 @@ export class LiveSource {
     if (isStale) this.#report({ hasQuorum: false });
     let page = await this.#read({ ...mode, limit: isAtOnce ? 0 : FIRST_PAGE_ROWS });
     const { revision } = page;
-    const listedAt = { restores: this.#backend.restores, doubts: this.#backend.doubts };
+    const listedAt = { restores: this.#backend.restores, possibleRollbacks: this.#backend.possibleRollbacks };
     const rows = [...page.rows];
     while (page.cursor !== undefined) {
       const next = this.#read({ ...mode, limit: PAGE_ROWS, cursor: page.cursor });
@@ -119,13 +119,13 @@ export class LiveSource {
     const isOld = JSON.stringify({ modRevision: { lte: revision } });
     const where = this.#query.where === "" ? isOld : `{"and":[${this.#query.where},${isOld}]}`;
     const old = await this.#read({ countOnly: true, where, revision: now.revision });
-    return old.count === size && reloads === this.#reloads && !this.#isInDoubt ? now.revision : undefined;
+    return old.count === size && reloads === this.#reloads && !this.#mayBeRolledBack ? now.revision : undefined;
   }
 
   async #watch(): Promise<void> {
     const { prefix, where, signal } = this.#query;
     const request = { ...keyRange({ prefix }), startRevision: this.#revision + 1, ...(where !== "" && { where }) };
-    if (this.#isInDoubt) throw rolledBack();
+    if (this.#mayBeRolledBack) throw rolledBack();
     const watch = this.#backend.watch({ ...request, previous: false, filterPut: false, filterDelete: false });
     const interrupted = new AbortController();
     this.#interrupt = () => {
@@ -133,7 +133,7 @@ export class LiveSource {
       watch.cancel();
     };
     watch.onConnection = (isWatching) => {
-      if (isWatching && this.#isInDoubt) this.#interrupt?.();
+      if (isWatching && this.#mayBeRolledBack) this.#interrupt?.();
       else this.#report({ isWatching });
     };
     watch.started.catch(() => undefined);

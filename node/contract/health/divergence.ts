@@ -1,5 +1,5 @@
 /**
- * Findings about members whose histories or data conflict. Released clients reject a finding with an unknown `code`, so
+ * Findings about members whose logs or data conflict. Released clients reject a finding with an unknown `code`, so
  * these have the nearest code and a `cause`.
  */
 import { listText } from "../text.ts";

@@ -8,7 +8,7 @@ export interface Bookmark {
   readonly timeMs: number;
 }
 
-/** Whether a bookmark is part of a member's history. `kept` and `lost` are proven by what the member has applied. */
+/** Whether a bookmark is part of a member's log. `kept` and `lost` are proven by what the member has applied. */
 export const VERDICTS = ["unknown", "kept", "lost"] as const;
 export type Verdict = (typeof VERDICTS)[number];
 

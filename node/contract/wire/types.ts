@@ -58,7 +58,7 @@ export type SessionRequest =
   | { readonly type: "leader"; readonly name: string }
   /** Looks up the outcome of the write with this idempotency key. */
   | { readonly type: "writeRevision"; readonly key: Uint8Array }
-  /** With a bookmark, the reply has a verdict on it. */
+  /** The reply says whether the member still has the bookmarked revision. */
   | { readonly type: "status"; readonly bookmark?: Bookmark };
 
 export const READ_LEVELS = ["strong", "leader", "eventual"] as const;

@@ -17,7 +17,7 @@ interface Span {
 const SPANS_MAX = 4096;
 
 /**
- * Records the revisions and wall times that each term has covered, to tell whether a client has seen another history
+ * Records the revisions and wall times that each term has covered, to tell whether a client has seen another log
  * (adr/0077). Terms, revisions and wall times never decrease along one log, whatever the clocks do. A bookmark that
  * cannot be put in order with an applied command is therefore from another log.
  */

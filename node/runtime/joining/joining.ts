@@ -228,7 +228,7 @@ export class Joining {
     if (sent.id !== this.#member.memberId) return;
     if (sent.isOpening === true) this.#voteWait.responded(card);
     this.#departure.responded(card, sent);
-    // A member of another history may report a removal that never happened in this one (adr/0073).
+    // A member with another log may report a removal that never happened in this one (adr/0073).
     const core = this.#member.replica?.core;
     if (core?.isBacked === true && core.leader !== card.id) return;
     if (card.standing === "expelled") this.#member.expel();

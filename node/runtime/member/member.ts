@@ -397,7 +397,7 @@ export class Member implements MemberHost {
     this.transport.start(handler, done);
   }
 
-  /** A removed member soon has no leader, and is told again. Until then, the report may be from another history. */
+  /** A removed member soon has no leader, and is told again. Until then, the report may be from another log. */
   #removalReported(): void {
     if (this.#replica?.core.isBacked === true) return;
     if (this.joining === undefined) this.expel();

@@ -21,7 +21,7 @@ export interface Usage {
   readonly bytes: number;
   /** The part that idempotency keys take, which may be up to half of the quota. */
   readonly recordBytes: number;
-  /** The history that gives way to writes. It can exceed a quota during a burst, without an alarm. @default 0 */
+  /** The history that may be compacted early. It can exceed a quota during a burst, without an alarm. @default 0 */
   readonly reclaimableBytes?: number;
   readonly hasAlarm: boolean;
   /** The quota of the member's last run, or undefined if it has started without data. */

@@ -69,7 +69,7 @@ export function probedMembers(machine: Machine | undefined): ProbeResponse["memb
 
 /**
  * Whether to refuse `id` as a removed member. A member that is cut off, or waits to be added under a new ID, refuses
- * none: it may have another history than the leader, in which that removal never happened.
+ * none: it may have another log than the leader, in which that removal never happened.
  */
 export function knowsRemoval(replica: Replica | undefined, id: MemberId): boolean {
   if (replica?.machine.isRemoved(id) !== true || replica.core.leader === id) return false;

@@ -8,7 +8,7 @@ const STEP_BYTES = 256 << 10;
 const PAUSE_MS = 10;
 /** The pause grows with the load, up to 1,000 entries or reads a second, where it allows 4 MB a second. */
 const BUSY = { level: 0.1, addedPauseMs: 50 } as const;
-/** Many reads leave a checkpoint only a twentieth of the time, so it also gives way on a slow machine. */
+/** Many reads leave a checkpoint only a twentieth of the time, so it is also throttled on a slow machine. */
 const READS = { pausePerWork: 19, pauseMsMax: 250 } as const;
 /** A small checkpoint ends before the first pause. */
 const UNPACED_BYTES = 2 << 20;

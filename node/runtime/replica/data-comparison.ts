@@ -2,7 +2,7 @@ import type { ComparisonMessage } from "../../codec/comparison.ts";
 import type { PeerMessage } from "../../codec/message.ts";
 import type { MemberId, Term } from "../../raft/types.ts";
 import type { Divergence } from "./divergence.ts";
-import { comparesHistories, runsOlderRelease } from "./outbox.ts";
+import { comparesLogs, runsOlderRelease } from "./outbox.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import { type Finding, judge } from "./verdicts.ts";
 
@@ -103,7 +103,7 @@ export class DataComparison {
   #beginIfDue(now: number): void {
     const { machine, status, transport, memberId, environment, divergence } = this.#replica;
     const peers = status.peers
-      .filter(({ id, active, replication }) => active && replication === undefined && comparesHistories(transport, id))
+      .filter(({ id, active, replication }) => active && replication === undefined && comparesLogs(transport, id))
       .map(({ id }) => id);
     for (const id of this.#isSound.keys()) if (!peers.includes(id)) this.#isSound.delete(id);
     if (peers.some((id) => !this.#isSound.has(id))) this.#retries = 0;

@@ -10,7 +10,7 @@ export interface Disagreement {
   /** Whether the logs differ, or only the keys. */
   readonly cause: "history" | "data";
   readonly peers: readonly MemberId[];
-  /** Whether this member continues to serve, because a majority has its history and data. */
+  /** Whether this member continues to serve, because a majority has its log and data. */
   readonly isServing: boolean;
 }
 

@@ -29,7 +29,7 @@ export class LogWriter {
 
   /**
    * Records the commit index once writes pause, since it otherwise waits for the next entries. A copy of the disk then
-   * proves that its last entries were committed, so that another history cannot silently overwrite them (adr/0073).
+   * proves that its last entries were committed, so that another log cannot silently overwrite them (adr/0073).
    */
   tick(idleMs: number): void {
     const { core, machine } = this.#replica;

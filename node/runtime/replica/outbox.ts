@@ -30,14 +30,14 @@ interface Encoded {
   readonly chunks: readonly Uint8Array[];
 }
 
-/** Whether a member runs a release that compares histories and data. */
-export function comparesHistories(transport: Pick<Transport, "protocolVersion">, member: MemberId): boolean {
+/** Whether a member runs a release that compares logs and data. */
+export function comparesLogs(transport: Pick<Transport, "protocolVersion">, member: MemberId): boolean {
   return transport.protocolVersion(member) >= MARKS_VERSION;
 }
 
 /** Whether a member is known to run a release that does not. */
 export function runsOlderRelease(transport: Pick<Transport, "protocolVersion">, member: MemberId): boolean {
-  return transport.protocolVersion(member) > 0 && !comparesHistories(transport, member);
+  return transport.protocolVersion(member) > 0 && !comparesLogs(transport, member);
 }
 
 interface Held {
@@ -166,7 +166,7 @@ export class Outbox {
   /** Members at the same position receive the same append one after the other, so it is encoded once. */
   #transmit(to: MemberId, message: PeerMessage): boolean {
     if (!isRaftMessage(message)) return this.#transport.send(to, encodeMessage(GROUP_ID, message));
-    const hasMarks = comparesHistories(this.#transport, to);
+    const hasMarks = comparesLogs(this.#transport, to);
     if (message.type !== "appendRequest") return this.#transport.send(to, this.#encode(message, hasMarks));
     if (this.#paced.has(to)) this.#paced.set(to, this.#environment.now());
     if (this.#lastEncoded?.hasMarks !== hasMarks || !isSame(this.#lastEncoded.append, message))

@@ -24,7 +24,7 @@ export interface Proposal {
   readonly request?: ApiRequest | undefined;
   /** Trace context, regardless of which member received the request. */
   readonly trace?: TraceContext | undefined;
-  /** Set on a step of a queue that was rejected for lack of space, and that `Overdraft` may propose again. */
+  /** Set on a step of a queue that was rejected for lack of space, and that `QuotaOverride` may propose again. */
   readonly refusal?: Refusal;
 }
 

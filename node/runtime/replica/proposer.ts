@@ -2,7 +2,7 @@ import { encodeEntry, EntryMemory } from "../../codec/entry-data.ts";
 import { encodeTrace } from "../../codec/trace.ts";
 import { GROUP_ID } from "../constants.ts";
 import { failed } from "../settled.ts";
-import { Overdraft, type OverdraftHost } from "./overdraft.ts";
+import { QuotaOverride, type QuotaOverrideHost } from "./quota-override.ts";
 import type { Proposal } from "./proposals.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import type { Stamps } from "../../raft/types.ts";
@@ -11,24 +11,24 @@ import { type AdmissionHost, TenantAdmission } from "./tenant-admission.ts";
 /** Each buffer costs several microseconds to allocate and free, and the log keeps consecutive entries anyway. */
 const BUFFER_BYTES = 64 << 10;
 
-type ProposerHost = AdmissionHost & OverdraftHost & Pick<ReplicaHost, "events">;
+type ProposerHost = AdmissionHost & QuotaOverrideHost & Pick<ReplicaHost, "events">;
 
 /** Turns the writes that wait at the leader into log entries. */
 export class Proposer {
   readonly #replica: ProposerHost;
   readonly #memory = new EntryMemory(BUFFER_BYTES);
   readonly #tenants: TenantAdmission;
-  readonly #overdraft: Overdraft;
+  readonly #quotaOverride: QuotaOverride;
 
   constructor(replica: ProposerHost) {
     this.#replica = replica;
     this.#tenants = new TenantAdmission(replica);
-    this.#overdraft = new Overdraft(replica);
+    this.#quotaOverride = new QuotaOverride(replica);
   }
 
   proposeWaiting(stamps: Stamps): void {
     const { core, events, proposals } = this.#replica;
-    const waiting = this.#tenants.admit(this.#overdraft.arrange(proposals.take()));
+    const waiting = this.#tenants.admit(this.#quotaOverride.arrange(proposals.take()));
     if (waiting.length === 0) return;
     const result = core.propose(waiting.map((proposal) => this.#encode(proposal, stamps)));
     if (result.ok) {
@@ -36,13 +36,13 @@ export class Proposer {
       for (const proposal of waiting) {
         proposals.proposed(index, result.term, proposal);
         events.proposed(index, result.term, proposal);
-        this.#overdraft.proposed(index, result.term, proposal);
+        this.#quotaOverride.proposed(index, result.term, proposal);
         index += 1;
       }
     } else if (result.reason === "tooManyUncommitted") {
       for (const { done } of waiting) done(failed("CONCORD_TOO_MANY_REQUESTS"));
     } else {
-      proposals.putBack(waiting.filter((proposal) => !this.#overdraft.isOwn(proposal)));
+      proposals.putBack(waiting.filter((proposal) => !this.#quotaOverride.isOwn(proposal)));
     }
   }
 

@@ -20,7 +20,7 @@ import type { Machine } from "../../machine/machine.ts";
 import { KEY_OVERHEAD_BYTES, ROW_END_BYTES, VERSION_OVERHEAD_BYTES } from "../../machine/sizes.ts";
 
 /** Steps that can be repeated without end stop when the store, or a tenant's history, reaches this multiple of its limit. */
-const OVERDRAFT_FACTOR = 2;
+const OVERRIDE_FACTOR = 2;
 /** A key can contain the name of a queue's folder more than once. This many positions are tried. */
 const READINGS_MAX = 4;
 const ROW_BYTES = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES;
@@ -70,8 +70,8 @@ export function isAffordable(command: Command, machine: Machine, quotaBytes: num
   if (steps.length === 0) return false;
   const tenants = [...machine.costs.bytesByTenant(command).keys()].map((name) => machine.access.historyOf(name));
   const mayRepeat =
-    machine.stats().bytes < OVERDRAFT_FACTOR * quotaBytes &&
-    tenants.every(({ bytes, limit }) => limit === 0 || bytes < OVERDRAFT_FACTOR * limit);
+    machine.stats().bytes < OVERRIDE_FACTOR * quotaBytes &&
+    tenants.every(({ bytes, limit }) => limit === 0 || bytes < OVERRIDE_FACTOR * limit);
   return steps.every((step) => isAffordableStep(step, machine, mayRepeat));
 }
 

@@ -6,7 +6,7 @@ const READS_PER_ROUND = 5;
 /** The weight of the latest tick, with which the level follows the load within a tenth of a second. */
 const TICK_WEIGHT = 0.1;
 
-/** Measures how many reads a member serves or confirms, so that checkpoints and the sweep can give way to them. */
+/** Measures how many reads a member serves or confirms, so that they can throttle checkpoints and the sweep. */
 export class ReadLoad {
   #perSecond = 0;
   #reads = 0;

@@ -26,7 +26,7 @@ export interface ReplicaOptions {
   readonly onFatal: (error: Error) => void;
   /** Called when the member has been removed from its cluster. */
   readonly onRemoved: () => void;
-  /** Called when a majority has another history or other data. The callback must stop the replica. */
+  /** Called when a majority has another log or other data. The callback must stop the replica. */
   readonly onOutvoted: () => void;
   /** Whether the replica keeps running after its removal, to join again under a new ID. */
   readonly mayReturn: () => boolean;

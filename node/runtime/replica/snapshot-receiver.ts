@@ -5,7 +5,7 @@ import type { MemberId, Ready, SnapshotMeta } from "../../raft/types.ts";
 import type { CheckpointMeta, CheckpointWriter } from "../../storage/checkpoint-store.ts";
 import type { LogStore } from "../../storage/log-store.ts";
 import type { CheckpointSlot, CheckpointSlots } from "./checkpoint-slots.ts";
-import { comparesHistories } from "./outbox.ts";
+import { comparesLogs } from "./outbox.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
 type Chunk = Ready["install"][number];
@@ -143,7 +143,7 @@ export class SnapshotReceiver {
     const budget = new Budget();
     const { machine, transport } = this.#replica;
     // A leader of an older release could not repair a member that rejects its snapshot.
-    const own = comparesHistories(transport, receiving.from) ? machine : undefined;
+    const own = comparesLogs(transport, receiving.from) ? machine : undefined;
     const building = build(receiving, snapshot, own, budget);
     const slice = (): void => {
       if (this.#replica.stopped) return;

@@ -28,7 +28,7 @@ test("the sweep runs at full speed without load, and near the quota", () => {
   expect(removedAt(true, 220_000)).toBeGreaterThan(1_900);
 });
 
-test("the sweep gives way to many reads, except near the quota", () => {
+test("many reads throttle the sweep, except near the quota", () => {
   expect(removedAt(false, OPTIONS.quotaBytes, 1)).toBeLessThanOrEqual(200);
   expect(removedAt(false, 220_000, 1)).toBeGreaterThan(1_900);
 });

@@ -39,7 +39,7 @@ export class TenantAdmission {
     const addPending = ({ tenant, bytes }: Charge): void =>
       void pending.set(tenant, (pending.get(tenant) ?? 0) + bytes);
     this.#charges.forEach(addPending);
-    // History that gives way cannot fill the store, so only the tenant's own limit applies to it.
+    // History that is compacted early cannot fill the store, so only the tenant's own limit applies to it.
     const quotaBytes = options.compactsWhenFull?.() === true ? Infinity : options.machineOptions.quotaBytes;
     const space = { databaseBytes: machine.stats().bytes, quotaBytes };
     const isFull = (tenant: string): boolean =>

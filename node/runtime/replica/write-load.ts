@@ -8,10 +8,10 @@ const ENTRY_BYTES = 512;
 const DECAY_MS = 250;
 /** After this long without an entry, writes have paused. */
 const QUIET_MS = 2_000;
-/** A burst has this many entries under heavy load, so that occasional large values are none. */
+/** A burst has this many entries under heavy load, so that a few large values do not count as a burst. */
 const BURST_ENTRIES = 20_000;
 
-/** Measures how fast the log has been growing, so that checkpoints, the sweep and backups can give way to writes. */
+/** Measures how fast the log has been growing, so that writes can throttle checkpoints, the sweep and backups. */
 export class WriteLoad {
   readonly #environment: Pick<Environment, "now">;
   #entries = 0;

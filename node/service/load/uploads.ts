@@ -1,6 +1,6 @@
 import { ConcordError } from "../../../common/errors.ts";
 
-/** When memory runs out, an upload that began this long ago and is still incomplete gives way to a newer one. */
+/** When memory runs out, an upload that began this long ago and is still incomplete is dropped for a newer one. */
 const SLOW_MS = 2_000;
 /** Measuring the memory of the process takes a system call, so a result is used for this long. */
 const MEASURE_MS = 20;

@@ -148,7 +148,7 @@ describe("a new member that cannot start", () => {
   const stuck = (spec: ConcordClusterSpec, info = requested("fast")): Observed =>
     withNewcomer(moving(cluster(spec, "slow slow slow")), info);
 
-  it("is reported, and no member gives way to it", () => {
+  it("is reported, and no member is removed for it", () => {
     const incidents = [{ uid: claim(4).uid, reason: "ProvisioningFailed", message: 'storageclass "fast" not found' }];
     const result = plan({ ...stuck(FAST), incidents }, NOW);
     expect(conditionOf(result.status.conditions, "Ready")?.message).toMatch(/"fast" not found.*storageClassName/);

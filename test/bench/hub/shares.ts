@@ -89,7 +89,12 @@ async function startHub(kind: TokenKind, cgroup: string | undefined): Promise<Hu
     writeFileSync(join(group, limit ?? "memory.max"), String(MEMORY_BYTES));
   }
   const flags = ["--listen=127.0.0.1:0", "--listen-grpc=127.0.0.1:0", "--person-rate=0", `--data-dir=${dataDir}`];
-  const program = [process.execPath, "--import", join(import.meta.dirname, "../../support/longest-step.ts"), EXECUTABLE];
+  const program = [
+    process.execPath,
+    "--import",
+    join(import.meta.dirname, "../../support/longest-step.ts"),
+    EXECUTABLE,
+  ];
   // Node.js sizes its heap by the limit that it finds at startup, so the process joins its group before that.
   const enter = ["-c", 'echo $$ > "$0" && exec "$@"', group ? join(group, "cgroup.procs") : "/dev/null"];
   const env = { MALLOC_ARENA_MAX: "2", ...process.env };

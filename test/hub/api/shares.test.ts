@@ -47,7 +47,7 @@ const head = (line: string, at = 0, more = ""): string =>
   `${line} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer ${tokens[at % 2]}\r\n${more}\r\n`;
 const statusOf = async (socket: Socket) => Number(String((await once(socket, "data"))[0]).split(" ")[1]);
 
-test("a person's unfinished bodies give way to another caller's write, and are told why", async () => {
+test("a person's unfinished bodies are dropped for another caller's write, and are told why", async () => {
   const bodies = { requests: new Pool(200_000, "memory"), hooks: new Pool(200_000, "memory") };
   const { open, asRoot } = await serve({ bodies });
   const stalled = [0, 1].map((at) =>
@@ -59,7 +59,7 @@ test("a person's unfinished bodies give way to another caller's write, and are t
   expect(await status).toBe(429);
 });
 
-test("forged hooks that never finish give way to a later one", async () => {
+test("forged hooks that never finish are dropped for a later one", async () => {
   const bodies = { requests: new Pool(200_000, "memory"), hooks: new Pool(200_000, "memory") };
   const { open, asRoot } = await serve({ bodies });
   for (const at of [0, 1]) open(head("POST /v1/hooks/sandbox", at, "Content-Length: 100000\r\n") + " ".repeat(99_000));
@@ -67,7 +67,7 @@ test("forged hooks that never finish give way to a later one", async () => {
   expect(await asRoot("POST /v1/hooks/sandbox", { messages: [{ from: "eve", text: "a".repeat(150_000) }] })).toBe(200);
 });
 
-test("a person's followers give way to those of another caller, over gRPC too", async () => {
+test("a person's followers are dropped for those of another caller, over gRPC too", async () => {
   const { url, grpcAddress, open, asRoot, shares } = await serve({ followers: new Pool(2, "followers") });
   using client = grpcClient(grpcAddress, tokens[0]!);
   const oldest = await client.follow({ person: "ann" });

@@ -63,7 +63,7 @@ export const REVERT_MUTANTS: readonly Mutant[] = [
   {
     name: "client-ignores-a-rollback",
     file: "node/client/session/cluster-identity.ts",
-    find: `if (verdict !== "kept") this.#doubts += 1;`,
+    find: `if (verdict !== "kept") this.#possibleRollbacks += 1;`,
     replace: "return;",
     why: "A live map or a watch keeps the data of a lost history",
     seed: 1,

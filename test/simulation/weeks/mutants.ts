@@ -30,7 +30,7 @@ export const WEEKS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "claims-need-space",
-    file: "node/runtime/replica/overdraft.ts",
+    file: "node/runtime/replica/quota-override.ts",
     find: "if (!this.#admit(proposal)) proposal.done(",
     replace: "if (true) proposal.done(",
     why: "Workers cannot drain a backlog that has filled the store",

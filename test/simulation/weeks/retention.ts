@@ -7,7 +7,7 @@ const SAMPLING_SHARE = 0.2;
 const STOP_SHARE = 0.4;
 /** The clocks of processes drift. */
 const DRIFT_SHARE = 0.01;
-/** History within the retention may give way only in a store that has been fuller than this. */
+/** History within the retention may be compacted only in a store that has been fuller than this. */
 const PRESSURE_SHARE = 0.5;
 const COMPACTION_MS = 5_000;
 
@@ -43,7 +43,7 @@ export class Retention {
       this.#compactRevision = compactRevision;
       const ageMs = now - (this.#written[compactRevision]?.at ?? now);
       if (ageMs >= (1 - DRIFT_SHARE) * this.#retentionMs) world.count("history is compacted after its retention");
-      else if (this.#pressedAt > now - COMPACTION_MS) world.count("history gives way within its retention");
+      else if (this.#pressedAt > now - COMPACTION_MS) world.count("history is compacted within its retention");
       else world.fail(`Retention: revision ${compactRevision} was compacted after ${ageMs.toFixed(0)} ms without need`);
     }
     if (machine.stats().bytes > PRESSURE_SHARE * this.#quotaBytes) this.#pressedAt = Infinity;

@@ -4,11 +4,14 @@ import type { AccessChange, AccessObject, Tenant } from "../../machine/access/ob
 import type { Command } from "../../machine/commands.ts";
 import type { Machine } from "../../machine/machine.ts";
 
-/** This setting holds a tenant's own limits during a loan, so that the next leader can restore them. */
+/** This setting holds a tenant's own limits while they are raised, so that the next leader can restore them. */
 const settingOf = (tenant: string): { kind: "setting"; name: string } => ({ kind: "setting", name: `${tenant}/loan` });
 
 /** Returns the commands that go before and after these writes. No other change of access may be in flight. */
-export function loanFor(writes: readonly Command[], { access, costs }: Machine): { lend: Command; restore: Command } {
+export function raiseLimitsFor(
+  writes: readonly Command[],
+  { access, costs }: Machine,
+): { raise: Command; restore: Command } {
   const growths = new Map<string, Usage>();
   for (const [name, { keys, bytes }] of writes.flatMap((write) => [...costs.growthByTenant(write)])) {
     const sum = growths.get(name) ?? NO_USAGE;
@@ -26,17 +29,17 @@ export function loanFor(writes: readonly Command[], { access, costs }: Machine):
     ];
   });
   return {
-    lend: { type: "access", epoch: access.epoch, puts, deletes: [] },
+    raise: { type: "access", epoch: access.epoch, puts, deletes: [] },
     restore: { type: "access", epoch: access.epoch + 1, ...restoring(tenants) },
   };
 }
 
-/** Returns the command that ends the loans whose last entry was lost in a change of leader, if there are any. */
-export function repayment({ access }: Machine): Command | undefined {
+/** Returns the command that restores any limits that a change of leader has left raised. */
+export function pendingRestore({ access }: Machine): Command | undefined {
   const tenants = access.all("tenant").flatMap((tenant) => {
-    const loan = access.get("setting", settingOf(tenant.name).name);
-    // If an administrator has changed the tenant since the loan, those limits stay.
-    return loan?.epoch === tenant.epoch ? { ...tenant, limits: JSON.parse(loan.value) as Tenant["limits"] } : [];
+    const saved = access.get("setting", settingOf(tenant.name).name);
+    // If an administrator has changed the tenant since then, those limits stay.
+    return saved?.epoch === tenant.epoch ? { ...tenant, limits: JSON.parse(saved.value) as Tenant["limits"] } : [];
   });
   return tenants.length === 0 ? undefined : { type: "access", epoch: access.epoch, ...restoring(tenants) };
 }

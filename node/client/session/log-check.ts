@@ -4,8 +4,8 @@ import type { Bookmark, Verdict } from "../../contract/wire/bookmark.ts";
 import { RETRY_ANYWHERE, RETRY_ELSEWHERE } from "./attempts.ts";
 import { errorOf, type MemberConnection, type RequestOutcome, unreachable } from "./member-connection.ts";
 
-/** Asks a member whether its history has the bookmark (adr/0077). Returns an error if it cannot say yet. */
-export async function checkHistory(connection: MemberConnection, bookmark: Bookmark): Promise<Verdict | ConcordError> {
+/** Asks a member whether its log has the bookmark (adr/0077). Returns an error if it cannot say yet. */
+export async function checkLog(connection: MemberConnection, bookmark: Bookmark): Promise<Verdict | ConcordError> {
   const failureOf = (outcome: Exclude<RequestOutcome, { readonly type: "answer" }>): Verdict | ConcordError => {
     if (outcome === undefined) return unreachable(connection.url, new Error("the connection was closed"));
     const mayPass = RETRY_ANYWHERE.has(outcome.code) || RETRY_ELSEWHERE.has(outcome.code) || !connection.open;

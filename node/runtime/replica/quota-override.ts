@@ -4,15 +4,15 @@ import { failed, succeeded } from "../settled.ts";
 import type { Proposal, Refusal } from "./proposals.ts";
 import { isAffordable, isWorkerLease, stepsOf } from "./queue-steps.ts";
 import type { ReplicaHost } from "./replica-host.ts";
-import { loanFor, repayment } from "./tenant-loans.ts";
+import { raiseLimitsFor, pendingRestore } from "./raised-limits.ts";
 
 /** The maximum number of live leases that this member has granted to workers during an alarm. */
 const LEASES_MAX = 4096;
-/** After a loan has invalidated an administrator's change, there is no loan for this long, so that its retry succeeds. */
+/** After raised limits have invalidated an administrator's change, none are raised for this long, so its retry succeeds. */
 const YIELD_MS = 250;
 const TIMEOUT_MS = 5_000;
 
-export type OverdraftHost = Pick<
+export type QuotaOverrideHost = Pick<
   ReplicaHost,
   "options" | "environment" | "proposals" | "core" | "machine" | "stopped" | "propose" | "schedule"
 >;
@@ -25,8 +25,8 @@ const unanswered = (): void => undefined;
  * Lets workers empty a queue that has filled the store or a tenant (adr/0076). Members of all releases reject puts then,
  * so the leader proposes a refused step again, between entries that lift the alarms or limits and restore them.
  */
-export class Overdraft {
-  readonly #replica: OverdraftHost;
+export class QuotaOverride {
+  readonly #replica: QuotaOverrideHost;
   readonly #leases = new Set<bigint>();
   /** The term of this member's last batch. */
   #term = 0;
@@ -34,23 +34,23 @@ export class Overdraft {
   #lastChange = 0;
   /** Steps that wait for that entry. */
   #held: Proposal[] = [];
-  #epochAfterLoan = 0;
+  #epochAfterRaise = 0;
   #yieldsUntil = 0;
 
-  constructor(replica: OverdraftHost) {
+  constructor(replica: QuotaOverrideHost) {
     this.#replica = replica;
   }
 
   /** Returns the batch to append in place of the waiting writes. Those that it leaves out are settled or held. */
   arrange(waiting: Proposal[]): Proposal[] {
     const { core, machine } = this.#replica;
-    const repay = core.term === this.#term ? undefined : repayment(machine);
-    if (repay === undefined && !waiting.some(isRefused)) return waiting;
+    const restore = core.term === this.#term ? undefined : pendingRestore(machine);
+    if (restore === undefined && !waiting.some(isRefused)) return waiting;
     const [refused, others] = [waiting.filter(isRefused), waiting.filter((each) => !isRefused(each))];
     const isChanging = core.term === this.#term && machine.appliedIndex < this.#lastChange;
-    if (repay === undefined && !isChanging && this.#held.length === 0) return [...this.#lift(refused), ...others];
+    if (restore === undefined && !isChanging && this.#held.length === 0) return [...this.#lift(refused), ...others];
     this.#hold(refused);
-    return repay === undefined ? others : [this.#own(repay), ...others];
+    return restore === undefined ? others : [this.#own(restore), ...others];
   }
 
   /** Whether `arrange` added this entry. It is valid only in its batch, so it must never be proposed later. */
@@ -65,23 +65,23 @@ export class Overdraft {
     if (command.type !== "alarm" && command.type !== "access") return;
     this.#lastChange = index;
     if (command.type === "alarm") return;
-    if (this.isOwn(proposal)) this.#epochAfterLoan = command.epoch + 1;
-    else if (command.epoch < this.#epochAfterLoan) this.#yieldsUntil = this.#replica.environment.now() + YIELD_MS;
+    if (this.isOwn(proposal)) this.#epochAfterRaise = command.epoch + 1;
+    else if (command.epoch < this.#epochAfterRaise) this.#yieldsUntil = this.#replica.environment.now() + YIELD_MS;
   }
 
   #lift(refused: readonly Refused[]): Proposal[] {
     const { machine } = this.#replica;
     for (const id of this.#leases) if (machine.leases.get(id) === undefined) this.#leases.delete(id);
-    // The others go before the loan, so that they cannot use it.
-    const [steps, borrowers]: [Proposal[], Proposal[]] = [[], []];
+    // The others go before the limits are raised, so that they cannot exceed them.
+    const [steps, tenantSteps]: [Proposal[], Proposal[]] = [[], []];
     for (const proposal of refused) {
       if (!this.#admit(proposal)) proposal.done(succeeded(proposal.refusal));
-      else (proposal.refusal.reason === "tenantFull" ? borrowers : steps).push(proposal);
+      else (proposal.refusal.reason === "tenantFull" ? tenantSteps : steps).push(proposal);
     }
-    if (borrowers.length > 0) {
-      const writes = borrowers.map(({ command }) => command);
-      const { lend, restore } = loanFor(writes, machine);
-      steps.push(this.#own(lend), ...borrowers, this.#own(restore));
+    if (tenantSteps.length > 0) {
+      const writes = tenantSteps.map(({ command }) => command);
+      const { raise, restore } = raiseLimitsFor(writes, machine);
+      steps.push(this.#own(raise), ...tenantSteps, this.#own(restore));
     }
     const alarms = (action: "set" | "clear"): Proposal[] =>
       machine.alarms.map((alarm) => this.#own({ type: "alarm", action, ...alarm }));
