@@ -9,12 +9,13 @@ import { ProcessCluster } from "../chaos/cluster.ts";
 import { type Api, APIS, joined, list, nested, post, type Result } from "../support/expensive-requests.ts";
 import { sender, sendGrpc, times, txn, withCompares, withWrite } from "../support/expensive-requests.ts";
 import { get, put } from "../support/session-tester.ts";
+import { verdict } from "./command-line.ts";
 import { cpuSecondsOf, peakBytesOf } from "./system.ts";
 
 /**
  * Sends the most expensive requests of each API to the leader of three members, four at a time, while another client
  * writes and reads. With `--cgroup DIRECTORY`, each member runs in a new memory cgroup of 512 MiB below that one.
- * It ends with a table of the results. The exit status is 1 if a figure misses its goal.
+ * It ends with a table of the results. The exit status is 1 if a figure exceeds its limit.
  */
 const AT_ONCE = 4;
 /**
@@ -207,15 +208,12 @@ async function measure(cluster: ProcessCluster, api: Api, name: string): Promise
   const peak = Math.max(...pids.map(peakBytesOf));
   const after = await etcd(url, "maintenance/status");
   const elections = Number(after.header.raft_term) - Number(before.header.raft_term);
-  const isMissed =
-    waitCpuMs > (name === MOST_PUTS ? MOST_PUTS_WAIT_CPU_MS_MAX : WAIT_CPU_MS_MAX) ||
-    peak > MEMORY_BYTES ||
-    elections > 0;
-  if (isMissed) process.exitCode = 1;
+  const waitCpuMsMax = name === MOST_PUTS ? MOST_PUTS_WAIT_CPU_MS_MAX : WAIT_CPU_MS_MAX;
+  const label = verdict(waitCpuMs <= waitCpuMsMax && peak <= MEMORY_BYTES && elections === 0);
   const waits = `${waitMs.toFixed(0).padStart(4)} ms (${waitCpuMs.toFixed(0).padStart(4)} of CPU)`;
   const figures = `${waits} ${(peak / 2 ** 20).toFixed(0).padStart(4)} MiB  ${elections} elections`;
   const outcome = result.outcome === "ok" ? `ok, ${(result.bytes / 1e6).toFixed(0)} MB` : result.outcome.slice(0, 70);
-  console.log(`${api.padEnd(8)}${name.padEnd(31)}${figures}  ${isMissed ? "MISSED " : ""}${outcome}`);
+  console.log(`${api.padEnd(8)}${name.padEnd(31)}${figures}  ${label.padEnd(7)}${outcome}`);
   // The history of one case must not raise the limits or the memory of the next.
   await etcd(url, "kv/deleterange", { key: btoa("many/"), range_end: btoa("many0") });
   await etcd(url, "kv/compaction", { revision: (await etcd(url, "maintenance/status")).header.revision });

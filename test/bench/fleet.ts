@@ -9,7 +9,7 @@ import { cpuSecondsOf, residentBytesOf } from "./system.ts";
 /**
  * Measures one operator with many three-member clusters: `node test/bench/fleet.ts --clusters 100`. The API server and
  * the members are fakes in this process, and the operator has a process of its own. The exit status is 1 if a figure
- * misses its target.
+ * exceeds its limit.
  */
 const { values } = parseArgs({ options: { clusters: { type: "string", default: "100" } } });
 const COUNT = positiveInteger(values, "clusters");

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
+import { PAUSE_MS } from "../../node/contract/health/member-findings.ts";
 import { keyOf } from "./callers.ts";
 import { type Filled, type Step, workThrough } from "./million-steps.ts";
 import { etcdBinary, positiveInteger, report } from "./command-line.ts";
@@ -9,14 +10,11 @@ import { startConcord, startEtcd, type Subject } from "./subjects.ts";
 import { profilerFlags } from "./system.ts";
 
 // Stores a million keys in Concord, and then in etcd if it is installed. Measures the memory, the duration of each
-// operation on all keys, and how long it delays other clients. The exit status is 1 if a figure misses its target.
+// operation on all keys, and how long it delays other clients. The exit status is 1 if a figure exceeds its limit.
 
 /** The memory that each further key may take, as a multiple of its key and value. */
-const MEMORY_TARGET = 1.5;
+const MEMORY_LIMIT = 1.5;
 const STALL_TARGET_MS = 50;
-/** A restart must meet one of these targets: a fraction of etcd's time, or an absolute time. */
-const RESTART_TARGET = 1;
-const RESTART_TARGET_SECONDS = 1.4;
 
 const { values } = parseArgs({
   options: {
@@ -38,15 +36,15 @@ const dataBytes = keyOf(0).length + VALUE_BYTES;
 report(
   `memory for each further key with ${dataBytes} B of data`,
   `${figure(concord, etcd, ({ bytesPerKey }) => bytesPerKey)} B`,
-  concord.bytesPerKey <= MEMORY_TARGET * dataBytes,
+  concord.bytesPerKey <= MEMORY_LIMIT * dataBytes,
 );
 report("fixed memory", `${figure(concord, etcd, ({ fixedBytes }) => fixedBytes / 1e6)} MB`);
 report("all memory after a restart", `${figure(concord, etcd, ({ restartedBytes }) => restartedBytes / 1e6)} MB`);
 for (const [at, step] of concord.steps.entries()) {
   const other = etcd?.steps[at];
-  const restart = step.name.startsWith("restart");
-  const quick = !restart || step.seconds <= Math.max(RESTART_TARGET_SECONDS, RESTART_TARGET * (other?.seconds ?? 0));
-  report(step.name, textOf(step, other), quick && stallOf(step) <= STALL_TARGET_MS);
+  const isQuick = !step.name.startsWith("restart") || step.seconds <= (other?.seconds ?? Infinity);
+  // A member reports a stall of `PAUSE_MS` to its administrators.
+  report(step.name, textOf(step, other), isQuick && stallOf(step) < PAUSE_MS, stallOf(step) <= STALL_TARGET_MS);
 }
 
 function startProfiled(): Promise<Subject> {

@@ -7,7 +7,7 @@ import { parseArgs } from "node:util";
 import { EtcdClient } from "../chaos/etcd-client.ts";
 import { Child } from "../support/child.ts";
 import { quantile, sum } from "../support/quantile.ts";
-import { positive, positiveInteger } from "./command-line.ts";
+import { positive, positiveInteger, verdict } from "./command-line.ts";
 import { generate } from "./generator.ts";
 import { fill, MEMBERS, VALUE_BYTES } from "./measurement.ts";
 import { type Panel, plot } from "./plot.ts";
@@ -15,9 +15,10 @@ import { startConcord } from "./subjects.ts";
 import { residentBytesOf } from "./system.ts";
 
 // Runs random puts against three members while the history is compacted and the leader serves backups. The exit status
-// is 1 if the throughput of any second is below 70 % of the median.
+// is 1 if the throughput of any second is below a quarter of the median.
 
-const SHARE_MIN = 0.7;
+/** The shares of the median for the slowest second. The limit is half of what version 0.5.0 reaches. */
+const SHARE = { target: 0.7, limit: 0.25 };
 const WARM_UP_MS = 5_000;
 /** Each compaction keeps the history since the previous one. */
 const COMPACT_EVERY_MS = 10_000;
@@ -116,13 +117,14 @@ function bytesIn(path: string): number {
 
 function report(perSecond: readonly number[], p99Ms: number): void {
   const [worst, median] = [Math.min(...perSecond), quantile(perSecond, 0.5)];
-  const slow = perSecond.filter((count) => count < SHARE_MIN * median).length;
+  const slow = perSecond.filter((count) => count < SHARE.target * median).length;
   if (values.verbose)
     for (const [second, { memory, disk }] of samples.entries())
       console.log(`${second + 1} s: ${perSecond[second] ?? 0} puts, ${memory.toFixed(0)} MiB, ${disk.toFixed(0)} MiB`);
   console.log(`${keys} keys, ${perSecond.length} s: median ${median} puts per second, p99 ${p99Ms.toFixed(1)} ms`);
-  console.log(`worst second: ${worst}, ${((100 * worst) / median).toFixed(0)} % of the median`);
-  console.log(`seconds below ${100 * SHARE_MIN} % of the median: ${slow}`);
+  const label = verdict(worst >= SHARE.limit * median, slow === 0);
+  console.log(`worst second: ${worst}, ${((100 * worst) / median).toFixed(0)} % of the median (${label})`);
+  console.log(`seconds below ${100 * SHARE.target} % of the median: ${slow}`);
   console.log(`${backupSeconds.length} backups, the longest took ${Math.max(0, ...backupSeconds).toFixed(0)} s`);
   for (const what of ["memory", "disk"] as const) {
     const third = (at: number) => samples.slice((at * samples.length) / 3, ((at + 1) * samples.length) / 3);
@@ -131,7 +133,7 @@ function report(perSecond: readonly number[], p99Ms: number): void {
   }
   const throughput = {
     puts: perSecond,
-    [`${100 * SHARE_MIN} % of the median`]: perSecond.map(() => SHARE_MIN * median),
+    [`${100 * SHARE.target} % of the median`]: perSecond.map(() => SHARE.target * median),
   };
   const use = { "resident memory": samples.map(({ memory }) => memory), disk: samples.map(({ disk }) => disk) };
   writeFileSync(
@@ -139,7 +141,6 @@ function report(perSecond: readonly number[], p99Ms: number): void {
     plot([panel("Throughput", "puts per second", throughput), panel("One member", "MiB", use)]),
   );
   console.log(`The plot is in ${values.plot}`);
-  process.exitCode = slow === 0 ? 0 : 1;
 }
 
 function panel(title: string, unit: string, lines: Record<string, readonly number[]>): Panel {

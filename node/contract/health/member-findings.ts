@@ -8,7 +8,7 @@ const NEARLY_FULL = 0.8;
 const SLOW_SYNC_MS = 500;
 const CERTIFICATE_MS = 7 * 86_400_000;
 /** A pause this long triggers an election. */
-const PAUSE_MS = 1_000;
+export const PAUSE_MS = 1_000;
 const LAG_ENTRIES = 5_000;
 const CLOCK_MS = 10_000;
 

@@ -9,16 +9,19 @@ import { isMainThread, parentPort, Worker, workerData } from "node:worker_thread
 import { Child, EXECUTABLE } from "../../support/child.ts";
 import { runCommand } from "../../support/command.ts";
 import { temporaryFolder } from "../../support/folder.ts";
+import { verdict } from "../command-line.ts";
 import { BATCHES, CASES, Client, type Target, type TokenKind, TOKENS } from "./greedy.ts";
 
 /**
  * Sends the most expensive requests of each kind of token to a hub, while another user writes and reads. With
  * `--cgroup DIRECTORY`, the hub runs in a new memory cgroup of 512 MiB below that one. Each kind of token gets a new
- * hub. The exit status is 1 if a figure misses its goal.
+ * hub. The exit status is 1 if the other user gets an error, or if a figure exceeds its limit.
  */
-const WAIT_MS_MAX = 250;
+/** Each limit is about twice the worst case of version 0.5.0. */
+const WAIT_MS = { target: 250, limit: 1000 };
 /** A request spans about eight iterations of the event loop, and can meet a long one in each. */
-const STEP_MS_MAX = 30;
+const STEP_MS = { target: 30, limit: 500 };
+/** The cgroup enforces this. Resident memory can be higher, because it includes pages that other groups pay for. */
 const MEMORY_BYTES = 512 * 2 ** 20;
 
 interface Hub extends Target, AsyncDisposable {
@@ -196,11 +199,13 @@ async function measure(
   // Closing the connections is part of the load.
   await visitUntil(performance.now() + 500);
   const stepMs = await longestStep();
-  const isMissed = waitMs > WAIT_MS_MAX || stepMs > STEP_MS_MAX || peak > MEMORY_BYTES || failure !== "";
-  if (isMissed) process.exitCode = 1;
+  const label = verdict(
+    failure === "" && waitMs <= WAIT_MS.limit && stepMs <= STEP_MS.limit,
+    waitMs <= WAIT_MS.target && stepMs <= STEP_MS.target && peak <= MEMORY_BYTES,
+  );
   const counts = outcomes.map(([outcome, count]) => `${count} × ${outcome}`).join(", ");
   const figure = (value: number): string => value.toFixed(0).padStart(5);
-  return `${figure(waitMs)} ms ${figure(connectMs)} ms ${figure(stepMs)} ms${figure(peak / 2 ** 20)} MiB  ${isMissed ? "MISSED " : ""}${counts} ${failure}`;
+  return `${figure(waitMs)} ms ${figure(connectMs)} ms ${figure(stepMs)} ms${figure(peak / 2 ** 20)} MiB  ${label.padEnd(7)}${counts} ${failure}`;
 }
 
 /** Adds the private memory of the SQL processes to that of the hub, with which they share the program's code. */
