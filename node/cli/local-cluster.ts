@@ -61,8 +61,16 @@ export function memberArguments(member: LocalMember, all: readonly LocalMember[]
   ];
 }
 
-/** Starts a member as a child process that writes its output to its log file. */
-export function startMember(member: LocalMember, all: readonly LocalMember[]): ChildProcess {
+/**
+ * Starts a member as a child process that writes its output to its log file.
+ *
+ * @param defaults - variables that apply unless this process has them too
+ */
+export function startMember(
+  member: LocalMember,
+  all: readonly LocalMember[],
+  defaults: NodeJS.ProcessEnv = {},
+): ChildProcess {
   mkdirSync(member.dataDir, { recursive: true, mode: 0o700 });
   const log = openSync(member.logFile, "a");
   const launcher = packagePath("node/cli/concord.js");
@@ -70,6 +78,7 @@ export function startMember(member: LocalMember, all: readonly LocalMember[]): C
     stdio: ["ignore", log, log, "ipc"],
     env: {
       MALLOC_ARENA_MAX: "2",
+      ...defaults,
       ...process.env,
       // The member exits with this process, and only this process reports to a service manager.
       [LAUNCHER_VARIABLE]: String(process.pid),

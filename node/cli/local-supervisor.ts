@@ -11,6 +11,7 @@ const STOP_TIMEOUT_MS = 10_000;
  */
 export class LocalSupervisor {
   readonly #members: readonly LocalMember[];
+  readonly #defaults: NodeJS.ProcessEnv;
   readonly #report: (line: string) => void;
   readonly #running = new Map<LocalMember, ChildProcess>();
   readonly #waiting = new Set<NodeJS.Timeout>();
@@ -23,8 +24,9 @@ export class LocalSupervisor {
     this.#onEnded = resolve;
   });
 
-  constructor(members: readonly LocalMember[], report: (line: string) => void) {
+  constructor(members: readonly LocalMember[], defaults: NodeJS.ProcessEnv, report: (line: string) => void) {
     this.#members = members;
+    this.#defaults = defaults;
     this.#report = report;
   }
 
@@ -56,7 +58,7 @@ export class LocalSupervisor {
   }
 
   #start(member: LocalMember): void {
-    const child = startMember(member, this.#members);
+    const child = startMember(member, this.#members, this.#defaults);
     this.#running.set(member, child);
     child.once("error", () => this.#ended(member, "failed", "could not be started"));
     child.once("exit", (code, signal) => {

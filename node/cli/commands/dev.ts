@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 import { ConcordError } from "../../../common/errors.ts";
 import { HttpConnection } from "../../client/http-connection.ts";
+import { loadConfiguration } from "../../config/load.ts";
 import { type CommandIo, parseInteger } from "../context.ts";
 import { type LocalMember, localMembers, PORT_STEP, requireFreePorts, requireSameMembers } from "../local-cluster.ts";
 import { LocalSupervisor } from "../local-supervisor.ts";
@@ -16,6 +17,7 @@ interface DevOptions {
   readonly members: string;
   readonly port: string;
   readonly portStep: string;
+  readonly autoCompactionRetention?: string;
 }
 
 export function registerDev(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
@@ -26,6 +28,10 @@ export function registerDev(program: Command, io: CommandIo, setStatus: (status:
     .option("--members <number>", "number of members", "3")
     .option("--port <port>", "client port of the first member; its peer port is one higher", "2379")
     .option("--port-step <number>", "difference between the client ports of consecutive members", String(PORT_STEP))
+    .option(
+      "--auto-compaction-retention <duration>",
+      "history to keep, such as 1h, unless CONCORD_AUTO_COMPACTION_RETENTION is set (default: everything)",
+    )
     .action(async (options: DevOptions) => {
       setStatus(await runDev(options, io));
     });
@@ -35,10 +41,11 @@ async function runDev(options: DevOptions, io: CommandIo): Promise<number> {
   const directory = resolve(options.directory);
   const portStep = parseInteger("--port-step", options.portStep, 2);
   const members = localMembers({ directory, members: Number(options.members), port: Number(options.port), portStep });
+  const defaults = memberDefaults(options);
   requireSameMembers(directory, members);
   await requireFreePorts(members);
   mkdirSync(directory, { recursive: true });
-  const supervisor = new LocalSupervisor(members, (line) => process.stdout.write(`${line}\n`));
+  const supervisor = new LocalSupervisor(members, defaults, (line) => process.stdout.write(`${line}\n`));
   using manager = new ServiceManager(io.env, { warn: (message) => io.stderr(`${message}\n`) });
   const stop = (): void => {
     manager.stopping();
@@ -64,6 +71,13 @@ async function runDev(options: DevOptions, io: CommandIo): Promise<number> {
   if (failed === undefined) return 0;
   process.stderr.write(`Member ${failed.name} exited. See its log: ${failed.logFile}\n`);
   return 1;
+}
+
+/** Returns the variables for the members. They are validated here, because a member reports errors only in its log. */
+function memberDefaults({ autoCompactionRetention: retention }: DevOptions): NodeJS.ProcessEnv {
+  if (retention === undefined) return {};
+  loadConfiguration([`--auto-compaction-retention=${retention}`], {});
+  return { CONCORD_AUTO_COMPACTION_RETENTION: retention };
 }
 
 /** Resolves with true when all members are ready, or with false if the cluster is stopped first. */

@@ -24,6 +24,8 @@ test("members listen --port-step apart, a killed one is restarted, and Ctrl-C st
   const child = dev(directory, port, "--port-step", "2");
   await child.printed(/A cluster of 3 is ready/);
   expect(child.out).toContain([0, 2, 4].map((step) => `http://127.0.0.1:${Number(port) + step}`).join(","));
+  const status = await runCommand(["status"], { endpoints: `http://127.0.0.1:${port}` });
+  expect(status.out).toContain("automatic compaction is off");
   const holder = readFileSync(join(directory, "n2", "lock-holder"), "latin1");
   process.kill(Number(holder.split(" ")[0]), "SIGKILL");
   await child.printed(/Member n2 was killed by SIGKILL; restarting it/);
@@ -45,6 +47,18 @@ test("Ctrl-C stops a local cluster that is still starting, and a changed member 
   const { status, err } = await dev(directory, port, "--members", "1").exited;
   expect(status).toBe(64);
   expect(err).toContain("holds a cluster of 3 members (n1, n2, n3). Start it with --members 3");
+});
+
+test("--auto-compaction-retention turns compaction on, and is validated before a member starts", async () => {
+  const directory = temporaryFolder();
+  const { clientUrl = "" } = (await freeMembers(directory, 1))[0] ?? {};
+  const start = (retention: string): Child =>
+    dev(directory, new URL(clientUrl).port, "--members=1", `--auto-compaction-retention=${retention}`);
+  expect((await start("soon").exited).err).toContain('--auto-compaction-retention is "soon", expected a duration');
+  await start("1h").printed(/A cluster of 1 is ready/);
+  const { out } = await runCommand(["status"], { endpoints: clientUrl });
+  expect(out).toContain("leader");
+  expect(out).not.toContain("compaction");
 });
 
 test.each([
