@@ -124,6 +124,19 @@ describe.skipIf(THIS_PLATFORM?.os !== "linux")("the archive, read-only and in a 
   );
 
   test.each([
+    [0, /^macOS has quarantined this archive, .* run: xattr -dr com\.apple\.quarantine '.+'\n$/],
+    [1, /^$/],
+  ])("on macOS, warns of a quarantine if xattr exits with %i, and starts anyway", async (status, warning) => {
+    const launcher = join(root, "bin/concord");
+    const script = readFileSync(launcher, "utf8")
+      .replace("$(command -p uname -sm)", "'Darwin arm64'")
+      .replaceAll(THIS_PLATFORM?.uname ?? "", "Darwin arm64");
+    const exit = await start("/bin/sh", ["-c", `xattr() { return ${status}; }\n${script}`, launcher, "--version"])
+      .exited;
+    expect(exit).toMatchObject({ status: 0, err: expect.stringMatching(warning) });
+  });
+
+  test.each([
     [THIS_PLATFORM?.uname, "Darwin arm64", /^This Concord archive is for Darwin arm64, but this system is Linux .*\n$/],
     [THIS_PLATFORM?.loader, "/lib/absent.so", /^This Concord archive needs glibc, .*\n$/],
   ])("says in one sentence that it is for another system than one with %s", async (own = "", other, message) => {

@@ -27,6 +27,11 @@ for _concord_file in \
     fail "Concord's file $_concord_root/$_concord_file is missing or unreadable: unpack the whole archive again."
 done
 
+# macOS refuses to load a quarantined library that is not notarized, and a server loads its libraries on demand.
+if [ "${_concord_system%% *}" = Darwin ] && xattr -p com.apple.quarantine "$_concord_root/bin/concord" >/dev/null 2>&1; then
+  printf '%s\n' "macOS has quarantined this archive, and may refuse to load its libraries. To allow them, run: xattr -dr com.apple.quarantine '$_concord_root'" >&2
+fi
+
 # Node.js would load code from this folder before Concord can check who may write to it.
 if [ -n "${NODE_COMPILE_CACHE-}" ]; then
   export _CONCORD_COMPILE_CACHE="$NODE_COMPILE_CACHE"
