@@ -40,7 +40,7 @@ function isDecided(measured: readonly number[]): boolean {
 }
 
 async function measurePair(): Promise<void> {
-  if (ratios.size > 0 && ratios.values().every(isDecided)) return;
+  if (ratios.size > 0 && [...ratios.values()].every(isDecided)) return;
   const start = (checkout: string): Child =>
     startScript(join(import.meta.dirname, "cost-subject.ts"), temporaryFolder(), checkout);
   await using current = start(ROOT);
