@@ -1,6 +1,6 @@
 import { ConcordError } from "../../../common/errors.ts";
 import type { Operation } from "../../contract/operations.ts";
-import { CLAIMS, DELAYED, delayOf, delayType } from "../../contract/queue-layout.ts";
+import { CLAIMS, delayOf } from "../../contract/queue-layout.ts";
 import { pauseOf, type StoreBackend } from "./backend.ts";
 import type { LiveMap } from "./live-map.ts";
 import { op, when } from "./operations.ts";
@@ -17,11 +17,6 @@ const CHECK_MS = 500;
 /** A running cluster ends a delay within this time by itself, so the workers need not write. */
 const GRACE_MS = 500;
 const BATCH_JOBS = 100;
-
-/** Returns the put of a claim that delays its job from now on. */
-export function delayClaim(claimKey: string, delayMs: number): Operation {
-  return op.put(claimKey, DELAYED, { ttlMs: delayMs, contentType: delayType({ sinceMs: Date.now(), delayMs }) });
-}
 
 /** Ends the delays that are over by the wall clock, but whose TTL stood still while the cluster was down (adr/0078). */
 export class OverdueJobs {

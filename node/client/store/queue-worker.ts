@@ -1,6 +1,6 @@
 import { ConcordError, isStoreFull, isTemporary } from "../../../common/errors.ts";
 import type { Operation } from "../../contract/operations.ts";
-import { DEFAULT_ATTEMPTS, type JobKeys, RUNNING, SHORT_FAILURE_BYTES, STATE } from "../../contract/queue-layout.ts";
+import { DEFAULT_ATTEMPTS, type JobKeys, SHORT_FAILURE_BYTES, STATE } from "../../contract/queue-layout.ts";
 import { oneLine } from "../../contract/text.ts";
 import { backoffMs } from "../../../common/timing.ts";
 import { abandonAfterAbort } from "./abandon.ts";
@@ -8,9 +8,10 @@ import type { StoreBackend } from "./backend.ts";
 import { type Names, optionsOf, signalOf, unexpected, checkedInteger } from "./checks.ts";
 import { grantWorkerLease, type Lease } from "./lease.ts";
 import type { LiveMap } from "./live-map.ts";
-import { op, when } from "./operations.ts";
-import { delayClaim, OverdueJobs } from "./overdue-jobs.ts";
+import { op } from "./operations.ts";
+import { OverdueJobs } from "./overdue-jobs.ts";
 import { jobKeys } from "./queue-keys.ts";
+import { jobIs, jobSteps } from "./queue-txns.ts";
 import { type ReadyJob, ReadyJobs } from "./ready-jobs.ts";
 import { Row, utf8Of } from "./row.ts";
 import type { JsonCodec } from "./schema.ts";
@@ -203,7 +204,7 @@ export class QueueWorker<T> {
   async #claim(ready: ReadyJobs, { id, attempts, modRevision }: ReadyJob, lease: Lease): Promise<Claim | undefined> {
     const keys = jobKeys(this.#prefix, id);
     const ifUnclaimed = async (then: readonly Operation[]): ReturnType<KeyValueStore["txn"]> => {
-      const txn = this.#store.txn({ if: [when.modRevision(keys.job, modRevision), when.missing(keys.claim)], then });
+      const txn = this.#store.txn({ if: jobIs.unclaimed(keys, modRevision), then });
       ready.recheck(id, (await txn.catch(() => undefined))?.revision ?? 0);
       return txn;
     };
@@ -213,11 +214,7 @@ export class QueueWorker<T> {
       return undefined;
     }
     const attempt = attempts + 1;
-    const { succeeded, revision, replies } = await ifUnclaimed([
-      op.get({ key: keys.value }),
-      op.put(keys.job, String(attempt)),
-      op.put(keys.claim, RUNNING, { lease: lease.id }),
-    ]);
+    const { succeeded, revision, replies } = await ifUnclaimed(jobSteps.claim(keys, attempt, lease.id));
     const [row] = replies[0]?.type === "range" ? replies[0].rows : [];
     return succeeded ? { id, keys, attempt, revision, value: row && new Row(row) } : undefined;
   }
@@ -262,11 +259,9 @@ export class QueueWorker<T> {
   }
 
   async #complete(claim: Claim, operations: readonly Operation[]): Promise<void> {
-    const { keys } = claim;
     const given: unknown = operations;
     if (!Array.isArray(given)) throw unexpected("operations", given, "an array such as [op.put(…)]");
-    const removal = [keys.job, keys.claim, keys.value].map((key) => op.delete(key));
-    if (await this.#ifClaimed(claim, [...removal, ...operations])) return;
+    if (await this.#ifClaimed(claim, [...jobSteps.complete(claim.keys), ...operations])) return;
     const message = `Job ${JSON.stringify(claim.id)} was not completed: its claim expired, or the job was deleted. If the worker was only slow, raise ttlSeconds`;
     throw new ConcordError("CONCORD_CONDITION_FAILED", message);
   }
@@ -277,14 +272,13 @@ export class QueueWorker<T> {
     if (attempt >= maxAttempts) return giveUp(keys, attempt, error, (then) => this.#ifClaimed(claim, then));
     if (retryDelayMs === 0) return this.#ifClaimed(claim, [op.delete(keys.claim)]);
     const ttlMs = backoffMs(attempt - 1, retryDelayMs, Math.max(retryDelayMs, RETRY_DELAY_MS_MAX));
-    return this.#ifClaimed(claim, [delayClaim(keys.claim, ttlMs)]);
+    return this.#ifClaimed(claim, jobSteps.delay(keys, ttlMs));
   }
 
-  /** This condition fences a stale worker: once its claim has expired, none of its writes to the job succeed. */
   async #ifClaimed({ keys, revision }: Claim, then: readonly Operation[]): Promise<boolean> {
     // The claim survives an outage as long as its TTL, and giving up sooner would repeat a job that has succeeded.
     const timeoutMs = Math.max(1000 * this.#settings.ttlSeconds, FINISH_TIMEOUT_MS_MIN);
-    const txn = { if: [when.modRevision(keys.claim, revision)], then };
+    const txn = { if: jobIs.claimed(keys, revision), then };
     return (await this.#store.txn(txn, { timeoutMs })).succeeded;
   }
 }
@@ -330,12 +324,7 @@ async function giveUp<R>(
   const message = messageOf(error);
   const recordOf = (length: number, time?: { failedAtMs: number }): Uint8Array =>
     utf8Of(JSON.stringify({ attempts, error: message.slice(0, length), ...time } satisfies Failure));
-  const move = (record: Uint8Array): Promise<R> =>
-    write([
-      op.delete(keys.job),
-      op.delete(keys.claim),
-      op.put(keys.failed, record, { contentType: "application/json" }),
-    ]);
+  const move = (record: Uint8Array): Promise<R> => write(jobSteps.fail(keys, record));
   const record = recordOf(ERROR_LENGTH_MAX, { failedAtMs: Date.now() });
   try {
     return await move(record);

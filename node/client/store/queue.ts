@@ -3,7 +3,6 @@ import { DELAYED, FAILED, type JobKeys, JOBS, STATE } from "../../contract/queue
 import { REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
 import { type Names, optionsOf, textOf, unexpected, checkedInteger } from "./checks.ts";
 import { op, when } from "./operations.ts";
-import { delayClaim } from "./overdue-jobs.ts";
 import {
   countJobs,
   type JobCounts,
@@ -13,6 +12,7 @@ import {
   listJobs,
 } from "./queue-inspection.ts";
 import { jobKeys, keysAfter } from "./queue-keys.ts";
+import { changeOfFailed, jobIs, jobSteps } from "./queue-txns.ts";
 import { type Failure, type JobHandler, QueueWorker, type WorkOptions } from "./queue-worker.ts";
 import { JsonCodec, type SchemaOption } from "./schema.ts";
 import type { ReadMode, WriteOptions } from "./settings.ts";
@@ -114,10 +114,10 @@ export class Queue<T, Input = T> {
    * @returns false if no failed job has this id.
    */
   async retry(id: string, options?: RetryOptions): Promise<boolean> {
-    const [keys, { ifRevision, ...request }] = [jobKeys(this.prefix, id), { ...options }];
-    const unchanged = ifRevision === undefined ? [] : [when.modRevision(keys.failed, ifRevision)];
-    const conditions = [when.exists(keys.failed), when.exists(keys.value), ...unchanged];
-    return (await this.#store.txn({ if: conditions, then: requeue(keys) }, request)).succeeded;
+    const keys = jobKeys(this.prefix, id);
+    const { ifRevision, ...request } = options ?? {};
+    const txn = { if: jobIs.failed(keys, ifRevision), then: jobSteps.retry(keys) };
+    return (await this.#store.txn(txn, request)).succeeded;
   }
 
   /**
@@ -125,7 +125,7 @@ export class Queue<T, Input = T> {
    * once. It writes in batches, so after an error some jobs may have been retried.
    */
   async retryFailed(options?: RequestOptions): Promise<number> {
-    return this.#changeFailed(requeue, optionsOf("retryFailed", options, REQUEST_OPTIONS));
+    return this.#changeFailed(jobSteps.retry, optionsOf("retryFailed", options, REQUEST_OPTIONS));
   }
 
   /** Like `retryFailed`, but deletes the jobs. */
@@ -167,9 +167,7 @@ export class Queue<T, Input = T> {
       for (const { key, modRevision } of page.rows) {
         after = key.slice(folder.length);
         const keys = jobKeys(this.prefix, after);
-        // Requiring the job's value key keeps this from changing a folder "failed/" that is not part of a queue.
-        const compares = [when.modRevision(key, modRevision), when.exists(keys.value)];
-        if (modRevision <= startedAt) then.push({ type: "txn", compares, success: change(keys), failure: [] });
+        if (modRevision <= startedAt) then.push(changeOfFailed(keys, modRevision, change(keys)));
       }
       const { replies } = then.length === 0 ? { replies: [] } : await this.#store.txn({ then }, request);
       changed += replies.filter((reply) => reply.type === "txn" && reply.succeeded).length;
@@ -179,14 +177,10 @@ export class Queue<T, Input = T> {
   }
 
   async #operations(keys: JobKeys, value: Input, delayMs = 0): Promise<Operation[]> {
-    const delay = checkedInteger("delayMs", delayMs) === 0 ? [] : [delayClaim(keys.claim, delayMs)];
+    const delay = checkedInteger("delayMs", delayMs) === 0 ? [] : jobSteps.delay(keys, delayMs);
     const { text } = await this.#codec.encode(keys.value, value);
     return [op.put(keys.value, text, { contentType: "application/json" }), op.put(keys.job, "0"), ...delay];
   }
-}
-
-function requeue({ failed, job }: JobKeys): Operation[] {
-  return [op.delete(failed), op.put(job, "0")];
 }
 
 function removal({ job, claim, value, failed }: JobKeys): Operation[] {

@@ -28,8 +28,8 @@ const ROW_BYTES = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES;
 const COUNTER_BYTES_MAX = 20;
 const JSON_TYPE = "application/json";
 
-/** Each kind of step, as `shapeOf` describes it. The workers of all releases send these. */
-const SHAPES: ReadonlyMap<string, StepKind> = new Map([
+/** Each kind of step, as `shapeOf` describes it. The workers of all releases send these: see `queue-txns.ts`. */
+export const SHAPES: ReadonlyMap<string, StepKind> = new Map([
   ["mod job, missing claim: range value, put job, put claim", "claim"],
   ["mod job, missing claim: delete job, delete claim, put failed", "fail"],
   ["mod claim: delete job, delete claim, put failed", "fail"],
