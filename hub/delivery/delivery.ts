@@ -1,5 +1,4 @@
 import { setMaxListeners } from "node:events";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError, isStoreFull } from "../../common/errors.ts";
 import type { Logger } from "../../common/observability/log.ts";
@@ -33,16 +32,16 @@ import { Downloads } from "./receive/downloads.ts";
 import { Profiles } from "./receive/profiles.ts";
 import { Refusals } from "./refusals.ts";
 import { OTHER_HUBS_MS, type Times, timesWith } from "./times.ts";
-import { type EndpointHealth, Endpoints } from "./webhooks/endpoints.ts";
+import { Endpoints } from "./webhooks/endpoints.ts";
 import { listFailed, noteFailure, pruneFailed } from "./send/failed-messages.ts";
 import { HttpClient } from "./http/http-client.ts";
 import type { ProxyOptions } from "./http/proxy.ts";
 import { Inbox } from "./receive/inbox.ts";
 import { Paces } from "./queue/pace.ts";
-import type { Health } from "./queue/queue.ts";
+import { Jobs } from "./jobs.ts";
+import { QueueHealth } from "./queue-health.ts";
 import { Queues } from "./queue/queues.ts";
 import { Capacity, type Space } from "./queue/capacity.ts";
-import type { Scope } from "./registry/registry.ts";
 import { DELIVERY_LIMITS, type FailedOptions } from "./schema.ts";
 import type { Cancels } from "./send/cancels.ts";
 import type { Changes } from "./send/changes.ts";
@@ -99,18 +98,18 @@ export class Delivery {
   readonly #shared: SharedHistories;
   readonly #restoreScan: RestoreScan;
   readonly #eraser: DeliveryEraser;
-  readonly #endpointQueues: (name: string) => Promise<Health>[];
+  readonly #health: QueueHealth;
+  readonly #jobs: Jobs;
   readonly #keepers = new DisposableStack();
-  readonly #stopping = new AbortController();
   readonly #aborting = new AbortController();
   /** Resolves when the events of removed endpoints are gone. A new endpoint waits for that, so it inherits none. */
   #endpointCleanup: Promise<unknown> = Promise.resolve();
-  #background: Promise<unknown> | undefined;
   #closed: Promise<void> | undefined;
 
   private constructor(parts: Omit<Context, "signal">, endpoints: Endpoints, waitingBytesForEndpoint: number) {
     setMaxListeners(0, this.#aborting.signal);
     const context = (this.#context = { ...parts, signal: this.#aborting.signal });
+    this.#jobs = new Jobs(context.logger);
     this.accounts = context.accounts;
     this.refusals = context.refusals;
     this.endpoints = endpoints;
@@ -142,7 +141,7 @@ export class Delivery {
         this.#found(item);
       },
       (person) => ledger.findDeleted(person),
-      this.#stopping.signal,
+      this.#jobs.signal,
     ));
     this.#eraser = new DeliveryEraser(context, {
       restoreScan,
@@ -151,7 +150,11 @@ export class Delivery {
       deferredIn: (task) => this.#inbox.deferredIn(task),
       replaceSetAside: (...args) => this.#inbox.setAside.replace(...args),
     });
-    this.#endpointQueues = context.engine.hubs.atEach("endpointHealth", (name) => this.#ownHealth(name));
+    this.#health = new QueueHealth(context, {
+      accountProblem: (name) => this.#inbox.setAside.problemOf(name),
+      endpointProblem: (name) => this.turns.problemOf(name),
+      countFailedEvents: (name) => this.webhooks.countFailed(name),
+    });
   }
 
   static async open(options: DeliveryOptions): Promise<Delivery> {
@@ -170,7 +173,7 @@ export class Delivery {
       logger,
       hooks: {
         changed: (name) => delivery.#accountChanged(name),
-        health: (name) => delivery.#accountHealth(name),
+        health: (name) => delivery.#health.ofAccount(name),
         ingest: (account, received) => refusals.watchPoll(account.name, delivery.#inbox.ingest(account, received)),
       },
     });
@@ -179,7 +182,7 @@ export class Delivery {
       hooks: {
         adding: () => delivery.#context.checkpointAll().catch(ignore),
         changed: (name) => delivery.#endpointChanged(name),
-        health: (name, scope) => delivery.#endpointHealth(name, scope),
+        health: (name, scope) => delivery.#health.ofEndpoint(name, scope),
       },
     });
     const campaigns = new CampaignStates(shared, engine);
@@ -281,68 +284,72 @@ export class Delivery {
   }
 
   async #start(): Promise<void> {
-    const { engine, backlogs, resolver, capacity, times } = this.#context;
-    const { hubs } = engine;
+    const { engine, backlogs, resolver } = this.#context;
     await backlogs.regroup();
     const aliases = { take: () => resolver.aliases.forget(), release: () => Promise.resolve() };
-    for (const keeper of [aliases, backlogs]) this.#keepers.use(hubs.ownership.keep(keeper));
+    for (const keeper of [aliases, backlogs]) this.#keepers.use(engine.hubs.ownership.keep(keeper));
     // The hub must start with a full store, so that people can be read and erased. The backlogs keep trying.
     await backlogs.opened().catch((error: unknown) => {
       if (!isStoreFull(error)) throw error;
     });
     engine.attach(this.#eraser);
     this.#keepers.defer(() => engine.attach(undefined));
-    const isOwn = ({ name }: { readonly name: string }): boolean => hubs.owns(hubs.partitionOfName(name));
-    this.#background = Promise.all([
-      this.#repeat(times.checkpointMs, async () => {
-        this.problem = await this.#logged("checkpoint of the queues", async () => {
-          await Promise.all([backlogs.checkpoint(), this.#refresh()]);
-        });
-      }),
-      this.#repeat(times.checkpointMs, () => this.refusals.update()),
-      this.#repeat(times.checkpointMs, async () => {
-        await this.#logged("expiry of turns", () => this.turns.sweep());
-        await this.#logged("release of removed agents' customers", () => this.agents.releaseRemoved());
-      }),
-      // These jobs free space, so they must also run while checkpoints fail.
-      this.#repeat(times.checkpointMs, async () => {
-        await this.#logged("expiry of messages", () => this.#sender.sweep());
-        await this.#logged("measurement of the store", () => within(OTHER_HUBS_MS, capacity.update()));
-        await this.#logged("limit of waiting events", () => this.webhooks.sweep());
-      }),
-      this.#repeat(times.checkpointMs, async () => {
-        const problem = await this.#logged("search for stranded messages", () => this.#restoreScan.run());
-        await this.#logged("review of restored campaigns", () => this.campaigns.reviewHeld());
-        // Each attempt reads all histories again.
-        if (problem !== undefined) await this.#pause(SCAN_RETRY_CHECKPOINTS * times.checkpointMs);
-        if (this.#eraser.hasExpiredAliases) await this.#sweepAliases();
-      }),
-      this.#repeat(SCAN_RETRY_CHECKPOINTS * times.checkpointMs, async () => {
-        await this.#logged("search of repaired histories", () => this.#restoreScan.readRepaired());
-      }),
-      this.#repeat(PRUNE_MS, async () => {
-        await this.#sweepAliases();
-        for (const { name } of this.accounts.all().filter(isOwn)) await this.#prune(name);
-        for (const { name } of this.endpoints.all().filter(isOwn))
-          await this.#logged("cleanup of failed events", () => this.webhooks.prune(name));
-        await this.#logged("cleanup of campaigns", () => this.campaigns.prune(this.#stopping.signal));
-      }),
-    ]);
+    this.#startJobs();
     // A restore can bring back erased people's messages in group chats. If this fails, the background job retries it.
     await within(OTHER_HUBS_MS, engine.finishErasures().catch(ignore));
     this.#keepers.use(this.accounts.start());
   }
 
+  #startJobs(): void {
+    const { engine, backlogs, capacity, times } = this.#context;
+    const { hubs } = engine;
+    const jobs = this.#jobs;
+    const isOwn = ({ name }: { readonly name: string }): boolean => hubs.owns(hubs.partitionOfName(name));
+    jobs.repeat(times.checkpointMs, async () => {
+      this.problem = await jobs.run("checkpoint of the queues", async () => {
+        await Promise.all([backlogs.checkpoint(), this.#refresh()]);
+      });
+    });
+    jobs.repeat(times.checkpointMs, () => this.refusals.update());
+    jobs.repeat(times.checkpointMs, async () => {
+      await jobs.run("expiry of turns", () => this.turns.sweep());
+      await jobs.run("release of removed agents' customers", () => this.agents.releaseRemoved());
+    });
+    // These jobs free space, so they must also run while checkpoints fail.
+    jobs.repeat(times.checkpointMs, async () => {
+      await jobs.run("expiry of messages", () => this.#sender.sweep());
+      await jobs.run("measurement of the store", () => within(OTHER_HUBS_MS, capacity.update()));
+      await jobs.run("limit of waiting events", () => this.webhooks.sweep());
+    });
+    jobs.repeat(times.checkpointMs, async () => {
+      const problem = await jobs.run("search for stranded messages", () => this.#restoreScan.run());
+      await jobs.run("review of restored campaigns", () => this.campaigns.reviewHeld());
+      // Each attempt reads all histories again.
+      if (problem !== undefined) await jobs.pause(SCAN_RETRY_CHECKPOINTS * times.checkpointMs);
+      if (this.#eraser.hasExpiredAliases) await this.#sweepAliases();
+    });
+    jobs.repeat(SCAN_RETRY_CHECKPOINTS * times.checkpointMs, async () => {
+      await jobs.run("search of repaired histories", () => this.#restoreScan.readRepaired());
+    });
+    jobs.repeat(PRUNE_MS, async () => {
+      await this.#sweepAliases();
+      for (const { name } of this.accounts.all().filter(isOwn)) await this.#prune(name);
+      for (const { name } of this.endpoints.all().filter(isOwn))
+        await jobs.run("cleanup of failed events", () => this.webhooks.prune(name));
+      await jobs.run("cleanup of campaigns", () => this.campaigns.prune(jobs.signal));
+    });
+  }
+
   async #close(): Promise<void> {
     const { backlogs, queues, http, times } = this.#context;
-    this.#stopping.abort();
+    const jobsEnded = this.#jobs.stop();
     this.turns.stop();
     this.#keepers.dispose();
     const timer = setTimeout(() => this.#aborting.abort(), times.graceMs);
-    await Promise.all([this.accounts.upkeep.close(), queues.stop(), this.#profiles.stop(), this.#background]);
+    await Promise.all([this.accounts.upkeep.close(), queues.stop(), this.#profiles.stop(), jobsEnded]);
     clearTimeout(timer);
     this.#aborting.abort();
-    await this.#logged("last checkpoint of the queues", () => backlogs.close());
+    await this.#jobs.run("last checkpoint of the queues", () => backlogs.close());
     http.close();
   }
 
@@ -366,7 +373,7 @@ export class Delivery {
 
   #sweepAliases(): Promise<unknown> {
     this.#eraser.hasExpiredAliases = false;
-    return this.#logged("cleanup of aliases", () => this.#context.resolver.aliases.sweep(this.#stopping.signal));
+    return this.#jobs.run("cleanup of aliases", () => this.#context.resolver.aliases.sweep(this.#jobs.signal));
   }
 
   async #refresh(): Promise<void> {
@@ -385,63 +392,11 @@ export class Delivery {
   }
 
   #endpointChanged(name: string): void {
-    const cleanup = this.#logged("cleanup of an endpoint", () => this.webhooks.changed(name));
+    const cleanup = this.#jobs.run("cleanup of an endpoint", () => this.webhooks.changed(name));
     this.#endpointCleanup = this.#endpointCleanup.then(() => cleanup);
   }
 
-  async #health(queue: string): Promise<Health> {
-    await this.#context.backlogs.caughtUp();
-    return this.#context.queues.get(queue).health;
-  }
-
-  async #accountHealth(name: string): Promise<Health> {
-    const [health, problem] = [await this.#health(`send/${name}`), this.#inbox.setAside.problemOf(name)];
-    return problem === undefined || health.state !== "active" ? health : { ...health, state: "attention", problem };
-  }
-
-  async #ownHealth(endpoint: string): Promise<Health> {
-    const [health, problem] = [await this.#health(`webhook/${endpoint}`), this.turns.problemOf(endpoint)];
-    return { ...health, ...(problem !== undefined && { problem }) };
-  }
-
-  async #endpointHealth(name: string, scope: Scope | undefined): Promise<EndpointHealth> {
-    const { hubs } = this.#context.engine;
-    const isAll = scope !== "this hub";
-    const all = isAll ? await gathered(this.#endpointQueues(name), OTHER_HUBS_MS) : [await this.#ownHealth(name)];
-    const problem = all.find((each) => each.problem !== undefined)?.problem;
-    return {
-      state: all.every(({ state }) => state === "active") ? "active" : "paused",
-      waiting: all.reduce((sum, { waiting }) => sum + waiting, 0),
-      ...(problem !== undefined && { problem }),
-      // Only one hub reports the failed events, so that the sum over all hubs is correct.
-      failed: isAll || hubs.owns(hubs.partitionOfName(name)) ? await this.webhooks.countFailed(name) : 0,
-    };
-  }
-
   #prune(name: string): Promise<unknown> {
-    return this.#logged("cleanup of failed messages", () => pruneFailed(this.#context, name));
-  }
-
-  async #repeat(pauseMs: number, job: () => Promise<void>): Promise<void> {
-    while (!this.#stopping.signal.aborted) {
-      await job();
-      await this.#pause(pauseMs);
-    }
-  }
-
-  #pause(ms: number): Promise<void> {
-    return sleep(ms, undefined, { signal: this.#stopping.signal }).catch(ignore);
-  }
-
-  /** Runs a job. If it fails, this logs the error and returns its message. */
-  async #logged(name: string, job: () => Promise<void>): Promise<string | undefined> {
-    try {
-      await job();
-      return undefined;
-    } catch (error) {
-      const detail = (error as Error).message;
-      this.#context.logger.error(`The ${name} failed`, { event: "delivery.job_failed", job: name, detail });
-      return detail;
-    }
+    return this.#jobs.run("cleanup of failed messages", () => pruneFailed(this.#context, name));
   }
 }
