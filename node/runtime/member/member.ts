@@ -4,24 +4,24 @@ import { Machine } from "../../machine/machine.ts";
 import type { NodeHandle } from "../../observability/events.ts";
 import type { CoreOptions } from "../../raft/config.ts";
 import { type MemberId, NONE } from "../../raft/types.ts";
-import type { LogIdentity, LogStore, OpenedLog } from "../../storage/log-store.ts";
+import type { LogIdentity, OpenedLog } from "../../storage/log-store.ts";
 import type { Transport, TransportHandler, TransportIdentity } from "../../transport/transport.ts";
 import { Joining } from "../joining/joining.ts";
-import { EXPELLED, lostCluster, wasSuperseded } from "../joining/problems.ts";
+import { EXPELLED, wasSuperseded } from "../joining/problems.ts";
 import { type Attendant, startAttendants } from "./attendants.ts";
 import { compactsWhenFull } from "./auto-compaction.ts";
 import { coreOf, coreStateOf } from "./core-of.ts";
 import { abandonDamagedLog, lostLog } from "./damaged-log.ts";
 import { giveUpData, replaceData } from "./diverged-data.ts";
 import { currentId, idsOf, type Note, withoutOwnIds } from "./notes.ts";
-import { CheckpointSlots } from "../replica/checkpoint-slots.ts";
 import { firstMachine, type NewCluster, NO_STATE, writeFirstState } from "./first-machine.ts";
 import { BootstrapWait } from "./bootstrap.ts";
+import { MemberDisk } from "./member-disk.ts";
 import type { MemberHost, MemberState } from "./member-host.ts";
 import type { MemberOptions } from "./member-options.ts";
 import { findTwin, ignoredList, knowsRemoval, probedMembers } from "./startup-checks.ts";
 import { type RecoveredState, recoverState } from "./recovery.ts";
-import { rollbackProblems } from "./rollback-watch.ts";
+import { problemsOf } from "./member-problems.ts";
 import { transportIdentity } from "./transport-identity.ts";
 import { GROUP_ID } from "../constants.ts";
 import { Replica } from "../replica/replica.ts";
@@ -35,12 +35,11 @@ type FullLog = Extract<OpenedLog, { readonly type: "opened" }>;
  */
 export class Member implements MemberHost {
   readonly #options: MemberOptions;
-  #slots: CheckpointSlots;
+  readonly #disk: MemberDisk;
   /** Identifies this member in its events. */
   readonly handle: NodeHandle;
   readonly joining: Joining | undefined;
   #seen: string;
-  #log: LogStore | undefined;
   #transport: Transport | undefined;
   #identity: LogIdentity;
   #replica: Replica | undefined;
@@ -51,12 +50,10 @@ export class Member implements MemberHost {
   #adopting = "";
   #adoptedAs: MemberId = NONE;
   #closed = false;
-  /** Set while the data that this member has given up is being closed. It is called once that is done. */
-  #afterClosing: (() => void) | undefined;
 
   constructor(options: MemberOptions) {
     this.#options = options;
-    this.#slots = new CheckpointSlots(options.checkpoints);
+    this.#disk = new MemberDisk(options.checkpoints);
     this.handle = options.handle ?? { name: options.name };
     this.#identity = { groupId: GROUP_ID, clusterId: "", memberId: NONE, memberName: options.name };
     this.#seen = options.notes.read("seen-cluster");
@@ -93,14 +90,7 @@ export class Member implements MemberHost {
   }
 
   get problems(): readonly string[] {
-    const replica = this.#replica;
-    const isLost = this.clusterId === "" && this.#seen !== "";
-    const own = replica && [
-      replica.divergence.problems,
-      rollbackProblems(replica, this.#options),
-      replica.catchUp.problems,
-    ];
-    return [...(own?.flat() ?? []), ...(this.joining?.problems() ?? (isLost ? [lostCluster(this.#seen)] : []))];
+    return problemsOf(this, this.joining);
   }
 
   get closed(): boolean {
@@ -145,7 +135,7 @@ export class Member implements MemberHost {
       else this.#listen((error) => (error === undefined ? this.#recover(opened, done) : done(error)));
       return;
     }
-    this.#log = opened.begin();
+    this.#disk.log = opened.begin();
     this.#startTransport(done);
   }
 
@@ -185,7 +175,7 @@ export class Member implements MemberHost {
     const { clusterId, founding, revision } = machine;
     const identity = { ...this.#identity, clusterId };
     this.#adopting = clusterId;
-    const disk = { slots: this.#slots, log: this.#requireLog(), environment, isClosed: () => this.#closed };
+    const disk = { slots: this.#disk.slots, log: this.#disk.log, environment, isClosed: () => this.#closed };
     writeFirstState(disk, identity, machine, (error, first) => {
       // A failure before the record is durable has created no cluster, so bootstrap may be retried.
       this.#adopting = "";
@@ -194,7 +184,7 @@ export class Member implements MemberHost {
         return;
       }
       this.#identity = identity;
-      this.#slots.switchTo(first.slot, () => {
+      this.#disk.slots.switchTo(first.slot, () => {
         // The record is durable: the next start resumes from it.
         if (this.#closed) {
           done(new ConcordError("CONCORD_STOPPED"));
@@ -244,19 +234,8 @@ export class Member implements MemberHost {
     this.#closed = true;
     this.#wait?.stop();
     this.#stopReplica();
-    const closeData = (): void => {
-      if (this.#afterClosing === undefined) this.#closeData(done);
-      else this.#afterClosing = done;
-    };
-    if (this.#transport === undefined) closeData();
-    else this.#transport.close(closeData);
-  }
-
-  #closeData(done: () => void): void {
-    const log = this.#log;
-    this.#log = undefined;
-    if (log === undefined) this.#slots.close(done);
-    else log.close(() => this.#slots.close(done));
+    if (this.#transport === undefined) this.#disk.close(done);
+    else this.#transport.close(() => this.#disk.close(done));
   }
 
   /** Replaces data that differs from the majority's with none, and waits to be added under a new ID. */
@@ -268,20 +247,14 @@ export class Member implements MemberHost {
     replica.stop();
     this.#replica = undefined;
     this.#state = "recovering";
-    this.#afterClosing = () => {
+    this.#disk.close(() => {
       if (this.#closed || this.#state !== "recovering") return;
       try {
-        this.#log = replaceData(this.#options);
-        this.#slots = new CheckpointSlots(this.#options.checkpoints);
+        this.#disk.reopen(replaceData(this.#options));
         this.#startWithoutState();
       } catch (cause) {
         this.fail(new ConcordError("CONCORD_STORAGE_FAILED", `Cannot set the data aside: ${String(cause)}`, { cause }));
       }
-    };
-    this.#closeData(() => {
-      const next = this.#afterClosing;
-      this.#afterClosing = undefined;
-      next?.();
     });
   }
 
@@ -292,7 +265,7 @@ export class Member implements MemberHost {
 
   #openEmpty(done: (error: Error | undefined) => void): void {
     this.#identity = { ...this.#identity, memberId: this.#options.environment.randomId() };
-    this.#log = this.#options.createLog(this.#identity);
+    this.#disk.log = this.#options.createLog(this.#identity);
     this.#startTransport(done);
   }
 
@@ -304,7 +277,7 @@ export class Member implements MemberHost {
     this.#adopting = clusterId;
     this.#adoptedAs = memberId;
     const identity = { ...this.#identity, clusterId, memberId };
-    this.#requireLog().append({ identity }, (error) => {
+    this.#disk.log.append({ identity }, (error) => {
       if (error !== undefined) {
         this.fail(error);
         return;
@@ -320,7 +293,7 @@ export class Member implements MemberHost {
   /** Nothing on disk is modified until all of it has been read. */
   #recover(opened: FullLog, done: (error: Error | undefined) => void): void {
     const { logger, machine: machineOptions } = this.#options;
-    const from = { slots: this.#slots, logger, machineOptions, memberId: this.memberId };
+    const from = { slots: this.#disk.slots, logger, machineOptions, memberId: this.memberId };
     recoverState(from, opened.recovered, (error, state) => {
       if (state === undefined) {
         done(error);
@@ -343,7 +316,7 @@ export class Member implements MemberHost {
 
   #recoverWith({ recovered, begin }: FullLog, state: RecoveredState, done: (error: Error | undefined) => void): void {
     try {
-      this.#log = begin();
+      this.#disk.log = begin();
     } catch (error) {
       done(error as Error);
       return;
@@ -362,8 +335,8 @@ export class Member implements MemberHost {
       machine,
       machineOptions: this.#options.machine,
       compactsWhenFull: () => compactsWhenFull(this.#options.autoCompaction),
-      slots: this.#slots,
-      log: this.#requireLog(),
+      slots: this.#disk.slots,
+      log: this.#disk.log,
       handle: this.handle,
       core: coreOf(this, recovered, machine, machineMissing),
       onFatal: (error) => this.fail(error),
@@ -417,11 +390,6 @@ export class Member implements MemberHost {
 
   #transportIdentity(): TransportIdentity {
     return transportIdentity(this, this.#identity);
-  }
-
-  #requireLog(): LogStore {
-    if (this.#log === undefined) throw new Error("The log is not open");
-    return this.#log;
   }
 
   note(note: Note, text: string): boolean {
