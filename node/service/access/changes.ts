@@ -17,7 +17,7 @@ import { historyLimitName } from "../../machine/access/tenants.ts";
 import { createApiToken } from "../../security/api-token.ts";
 
 const LOGIN_ID_BYTES = 9;
-const NOT_FOUND = {
+export const NOT_FOUND = {
   user: "CONCORD_USER_NOT_FOUND",
   role: "CONCORD_ROLE_NOT_FOUND",
   tenant: "CONCORD_TENANT_NOT_FOUND",

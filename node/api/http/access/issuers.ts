@@ -1,9 +1,10 @@
 import { IssuerInfo, IssuerList, IssuerRequest } from "../../../contract/issuers.ts";
 import type { StoredOf } from "../../../machine/access/objects.ts";
-import { deleting, existing, putting } from "../../../service/access/changes.ts";
+import { putting } from "../../../service/access/changes.ts";
 import { definitionOf, newIssuer } from "../../../service/access/issuers.ts";
 import { type Endpoint, endpoint, json, PROBLEMS_OF_CLUSTER, secretBody } from "../endpoint.ts";
 import type { Exchange } from "../exchange.ts";
+import { objectEndpoints } from "./object-endpoints.ts";
 import {
   asStored,
   changed,
@@ -31,20 +32,12 @@ const list = endpoint({
   },
 });
 
-const get = endpoint({
-  id: "getIssuer",
-  method: "GET",
-  ...AT_NAME,
-  summary: "Returns a JWT issuer",
-  responses: [json("The issuer", IssuerInfo, ["ETag"])],
-  problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_ISSUER_NOT_FOUND"],
-  async handle(exchange, { path }) {
-    const name = nameOf(path.name);
-    const issuer = await exchange.services.access.read(exchange.principal(), (access) =>
-      existing(access, "issuer", name),
-    );
-    sendObject(exchange, issuerInfo(exchange, issuer));
-  },
+const { get, remove } = objectEndpoints({
+  kind: "issuer",
+  schema: IssuerInfo,
+  info: (issuer, _, exchange) => issuerInfo(exchange, issuer),
+  get: { summary: "Returns a JWT issuer" },
+  remove: { summary: "Deletes an issuer, which invalidates all of its JWTs; users keep their subjects" },
 });
 
 const put = endpoint({
@@ -68,24 +61,6 @@ const put = endpoint({
       return { change: putting(issuer), answer: asStored(access, issuer) };
     });
     sendObject(exchange, issuerInfo(exchange, stored));
-  },
-});
-
-const remove = endpoint({
-  id: "deleteIssuer",
-  method: "DELETE",
-  ...AT_NAME,
-  summary: "Deletes an issuer, which invalidates all of its JWTs; users keep their subjects",
-  headers: ["If-Match"],
-  responses: [json("The deleted issuer", IssuerInfo)],
-  problems: [...PROBLEMS_OF_CHANGES, "CONCORD_ISSUER_NOT_FOUND"],
-  async handle(exchange, { path }) {
-    const deleted = await changed(exchange, (access) => {
-      const issuer = existing(access, "issuer", nameOf(path.name));
-      checkConditions(exchange, "issuer", issuer);
-      return { change: deleting(issuer), answer: issuer };
-    });
-    exchange.send(issuerInfo(exchange, deleted));
   },
 });
 

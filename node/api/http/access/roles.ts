@@ -11,9 +11,10 @@ import {
   VERBS,
 } from "../../../machine/access/objects.ts";
 import { ALL_KEYS } from "../../../machine/access/permissions.ts";
-import { deleting, existing, putting } from "../../../service/access/changes.ts";
+import { putting } from "../../../service/access/changes.ts";
 import { type Endpoint, endpoint, json, jsonBody, PROBLEMS_OF_CLUSTER } from "../endpoint.ts";
 import { bytesOf, NO_BYTES } from "../row.ts";
+import { objectEndpoints } from "./object-endpoints.ts";
 import {
   asStored,
   changed,
@@ -42,19 +43,17 @@ const list = endpoint({
   },
 });
 
-const get = endpoint({
-  id: "getRole",
-  method: "GET",
-  ...AT_NAME,
-  summary: "Returns a role; any user can read its own roles",
-  responses: [json("The role", RoleInfo, ["ETag"])],
-  problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_ROLE_NOT_FOUND"],
-  async handle(exchange, { path }) {
-    const name = nameOf(path.name);
-    const role = await exchange.services.access.read(exchange.principal(), (access) => existing(access, "role", name), {
-      isOwn: (self) => self?.roles.includes(name) === true,
-    });
-    sendObject(exchange, roleInfo(role));
+const { get, remove } = objectEndpoints({
+  kind: "role",
+  schema: RoleInfo,
+  info: roleInfo,
+  get: {
+    summary: "Returns a role; any user can read its own roles",
+    options: (name) => ({ isOwn: (self) => self?.roles.includes(name) === true }),
+  },
+  remove: {
+    summary: "Deletes a role and removes it from its users",
+    problems: ["CONCORD_ROOT_REQUIRED", "CONCORD_TENANT_CONFLICT"],
   },
 });
 
@@ -81,24 +80,6 @@ const put = endpoint({
       return { change: putting(role), answer: asStored(access, role) };
     });
     sendObject(exchange, roleInfo(stored));
-  },
-});
-
-const remove = endpoint({
-  id: "deleteRole",
-  method: "DELETE",
-  ...AT_NAME,
-  summary: "Deletes a role and removes it from its users",
-  headers: ["If-Match"],
-  responses: [json("The deleted role", RoleInfo)],
-  problems: [...PROBLEMS_OF_CHANGES, "CONCORD_ROLE_NOT_FOUND", "CONCORD_ROOT_REQUIRED", "CONCORD_TENANT_CONFLICT"],
-  async handle(exchange, { path }) {
-    const deleted = await changed(exchange, (access) => {
-      const role = existing(access, "role", nameOf(path.name));
-      checkConditions(exchange, "role", role);
-      return { change: deleting(role), answer: role };
-    });
-    exchange.send(roleInfo(deleted));
   },
 });
 

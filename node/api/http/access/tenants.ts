@@ -2,8 +2,9 @@ import { TenantInfo, TenantPage, TenantRequest } from "../../../contract/access.
 import type { StoredOf, Tenant } from "../../../machine/access/objects.ts";
 import type { AccessView } from "../../../machine/access/table.ts";
 import { tenantOfName } from "../../../machine/access/tenants.ts";
-import { deleting, existing, putting, withHistoryLimit } from "../../../service/access/changes.ts";
+import { deleting, putting, withHistoryLimit } from "../../../service/access/changes.ts";
 import { type Endpoint, endpoint, json, jsonBody, PROBLEMS_OF_CLUSTER } from "../endpoint.ts";
+import { objectEndpoints } from "./object-endpoints.ts";
 import {
   asStored,
   changed,
@@ -34,21 +35,17 @@ const list = endpoint({
   },
 });
 
-const get = endpoint({
-  id: "getTenant",
-  method: "GET",
-  ...AT_NAME,
-  summary: "Returns a tenant and its usage; any user can read its own tenant",
-  responses: [json("The tenant", TenantInfo, ["ETag"])],
-  problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_TENANT_NOT_FOUND"],
-  async handle(exchange, { path }) {
-    const name = nameOf(path.name);
-    const tenant = await exchange.services.access.read(
-      exchange.principal(),
-      (access) => tenantInfo(access, existing(access, "tenant", name)),
-      { isOwn: (self) => self !== undefined && tenantOfName(self.name) === name },
-    );
-    sendObject(exchange, tenant);
+const { get, remove } = objectEndpoints({
+  kind: "tenant",
+  schema: TenantInfo,
+  info: (tenant, access) => tenantInfo(access, tenant),
+  get: {
+    summary: "Returns a tenant and its usage; any user can read its own tenant",
+    options: (name) => ({ isOwn: (self) => self !== undefined && tenantOfName(self.name) === name }),
+  },
+  remove: {
+    summary: "Deletes a tenant with its users, roles and tokens; its keys are kept",
+    change: (tenant, access) => withHistoryLimit(access, deleting(tenant), tenant.name, 0),
   },
 });
 
@@ -77,24 +74,6 @@ const put = endpoint({
     });
     // The keys of a new tenant are counted when the change is applied.
     sendObject(exchange, tenantInfo(exchange.services.authorizer.access, stored));
-  },
-});
-
-const remove = endpoint({
-  id: "deleteTenant",
-  method: "DELETE",
-  ...AT_NAME,
-  summary: "Deletes a tenant with its users, roles and tokens; its keys are kept",
-  headers: ["If-Match"],
-  responses: [json("The deleted tenant", TenantInfo)],
-  problems: [...PROBLEMS_OF_CHANGES, "CONCORD_TENANT_NOT_FOUND"],
-  async handle(exchange, { path }) {
-    const deleted = await changed(exchange, (access) => {
-      const tenant = existing(access, "tenant", nameOf(path.name));
-      checkConditions(exchange, "tenant", tenant);
-      return { change: withHistoryLimit(access, deleting(tenant), tenant.name, 0), answer: tenantInfo(access, tenant) };
-    });
-    exchange.send(deleted);
   },
 });
 

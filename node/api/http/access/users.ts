@@ -1,8 +1,9 @@
 import { UserInfo, UserPage, UserRequest } from "../../../contract/access.ts";
 import type { StoredOf } from "../../../machine/access/objects.ts";
-import { deleting, existing, loggedOut, newUser, putting } from "../../../service/access/changes.ts";
+import { existing, loggedOut, newUser, putting } from "../../../service/access/changes.ts";
 import type { AccessOptions } from "../../../service/access/service.ts";
 import { type Endpoint, endpoint, json, PROBLEMS_OF_CLUSTER, secretBody } from "../endpoint.ts";
+import { objectEndpoints } from "./object-endpoints.ts";
 import {
   asStored,
   changed,
@@ -31,22 +32,12 @@ const list = endpoint({
   },
 });
 
-const get = endpoint({
-  id: "getUser",
-  method: "GET",
-  ...AT_NAME,
-  summary: "Returns a user; any user can read itself",
-  responses: [json("The user", UserInfo, ["ETag"])],
-  problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_USER_NOT_FOUND"],
-  async handle(exchange, { path }) {
-    const name = nameOf(path.name);
-    const user = await exchange.services.access.read(
-      exchange.principal(),
-      (access) => existing(access, "user", name),
-      orSelf(name),
-    );
-    sendObject(exchange, userInfo(user));
-  },
+const { get, remove } = objectEndpoints({
+  kind: "user",
+  schema: UserInfo,
+  info: userInfo,
+  get: { summary: "Returns a user; any user can read itself", options: orSelf },
+  remove: { summary: "Deletes a user and its tokens", problems: ["CONCORD_ROOT_REQUIRED"] },
 });
 
 const put = endpoint({
@@ -84,24 +75,6 @@ const put = endpoint({
       return { change: putting(user), answer: asStored(access, user) };
     });
     sendObject(exchange, userInfo(stored));
-  },
-});
-
-const remove = endpoint({
-  id: "deleteUser",
-  method: "DELETE",
-  ...AT_NAME,
-  summary: "Deletes a user and its tokens",
-  headers: ["If-Match"],
-  responses: [json("The deleted user", UserInfo)],
-  problems: [...PROBLEMS_OF_CHANGES, "CONCORD_USER_NOT_FOUND", "CONCORD_ROOT_REQUIRED"],
-  async handle(exchange, { path }) {
-    const deleted = await changed(exchange, (access) => {
-      const user = existing(access, "user", nameOf(path.name));
-      checkConditions(exchange, "user", user);
-      return { change: deleting(user), answer: user };
-    });
-    exchange.send(userInfo(deleted));
   },
 });
 
