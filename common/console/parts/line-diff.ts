@@ -1,4 +1,5 @@
 /** Line-based diff and three-way merge. */
+import { diffArrays } from "diff";
 
 /** Replaces the old lines from `from` up to, but excluding, `to` with `lines`. */
 export interface Edit {
@@ -8,8 +9,7 @@ export interface Edit {
 }
 
 /** These limits keep the page responsive. Beyond them, all from the first to the last difference is one edit. */
-const DISTANCE_MAX = 1000;
-const STEPS_MAX = 2_000_000;
+const LIMITS = { maxEditLength: 1000, timeout: 200 };
 const CONTEXT = 3;
 
 /** Returns the edits in order, with at least one unchanged line between them. */
@@ -23,42 +23,20 @@ export function editsBetween(before: readonly string[], after: readonly string[]
   return edits.map((edit) => ({ ...edit, from: start + edit.from, to: start + edit.to }));
 }
 
-/** For each diagonal k = x - y, index k + distance holds the greatest x reachable with that many edits. */
-type Front = Int32Array;
-
-const reachOf = (front: Front | undefined, k: number): number => front?.[k + (front.length - 1) / 2] ?? -1;
-const isReachedByInsertion = (front: Front | undefined, k: number): boolean =>
-  reachOf(front, k - 1) < reachOf(front, k + 1);
-
-/** Implements Myers, "An O(ND) difference algorithm and its variations". Returns undefined if it exceeds a limit. */
-function shortestEdits(before: readonly string[], after: readonly string[]): Edit[] | undefined {
-  const fronts: Front[] = [];
-  for (let distance = 0, steps = 0; distance <= DISTANCE_MAX; distance += 1) {
-    const [last, front] = [fronts.at(-1), new Int32Array(2 * distance + 1)];
-    for (let k = -distance; k <= distance; k += 2) {
-      let x = isReachedByInsertion(last, k) ? reachOf(last, k + 1) : reachOf(last, k - 1) + 1;
-      for (; x < before.length && before[x] === after[x - k]; steps += 1) x += 1;
-      if (x >= before.length && x - k >= after.length) return backtrack(fronts, k, after);
-      if (steps > STEPS_MAX) return undefined;
-      front[k + distance] = x;
-    }
-    fronts.push(front);
-  }
-  return undefined;
-}
-
-function backtrack(fronts: readonly Front[], lastDiagonal: number, after: readonly string[]): Edit[] {
+/** Returns undefined if the search exceeds a limit. */
+function shortestEdits(before: string[], after: string[]): Edit[] | undefined {
+  const changes = diffArrays(before, after, LIMITS);
+  if (changes === undefined) return undefined;
   const edits: Edit[] = [];
-  let k = lastDiagonal;
-  for (const front of fronts.toReversed()) {
-    const isAdded = isReachedByInsertion(front, k);
-    k += isAdded ? 1 : -1;
-    const from = reachOf(front, k);
-    const [to, lines] = isAdded ? [from, after.slice(from - k, from - k + 1)] : [from + 1, []];
-    const next = edits.at(-1)?.from === to ? edits.pop() : undefined;
-    edits.push({ from, to: next?.to ?? to, lines: [...lines, ...(next?.lines ?? [])] });
+  let at = 0;
+  for (const { added, removed, value } of changes) {
+    const from = at;
+    if (!added) at += value.length;
+    if (!added && !removed) continue;
+    const adjacent = edits.at(-1)?.to === from ? edits.pop() : undefined;
+    edits.push({ from: adjacent?.from ?? from, to: at, lines: [...(adjacent?.lines ?? []), ...(added ? value : [])] });
   }
-  return edits.reverse();
+  return edits;
 }
 
 /** @param edits - sorted and non-overlapping */

@@ -37,7 +37,7 @@ export const COMMON: readonly Module[] = [
     folder: "common/console/parts/",
     purpose: "Generic components, such as tables, dialogs and fields.",
     imports: ["common/console/text/"],
-    packages: ["preact", "@preact/signals"],
+    packages: ["preact", "@preact/signals", "diff"],
   },
   {
     folder: "common/console/",
