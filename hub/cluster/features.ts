@@ -67,7 +67,7 @@ const GATES = {
   partRecords: { since: "0.4.0" },
   damageReports: { since: "0.4.0" },
   optOutErasure: { since: "0.4.0" },
-  dormantPeople: { since: "0.5.0" },
+  largeBacklogs: { since: "0.5.0" },
 } as const satisfies Record<string, Gate>;
 
 export type Feature = keyof typeof GATES;

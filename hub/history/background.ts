@@ -90,7 +90,7 @@ export async function runBackgroundJobs(
     await eraser.finishAll();
   };
   const isolation = new Isolation(people);
-  const waiting = people.partitions.reduce((sum, { retainingPeople }) => sum + retainingPeople, 0);
+  const waiting = people.partitions.reduce((sum, { retaining }) => sum + retaining.size, 0);
   const repeatAfterReconnection: typeof repeat = async (...job) => {
     if (waiting > RECONNECTION.people)
       await sleep(RECONNECTION.pauseMs, undefined, { signal, ref: false }).catch(ignore);

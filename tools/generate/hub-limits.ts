@@ -28,8 +28,7 @@ import { QUEUE_BYTES as PERSON_QUEUE_BYTES } from "../../hub/history/follow/foll
 import { LIMITS } from "../../hub/history/model/limits.ts";
 import { DECOMPRESSED_BYTES_MAX } from "../../hub/history/parquet/compression.ts";
 import { DEFAULT_LIMIT } from "../../hub/history/partition/pages.ts";
-import { DORMANCY } from "../../hub/history/partition/dormant.ts";
-import { JOURNAL_BYTES, PRESSURE_MAX, WAITING_PEOPLE } from "../../hub/history/partition/partition.ts";
+import { limitsFor, PRESSURE } from "../../hub/history/model/flush-rules.ts";
 import { ATTRIBUTES_BYTES } from "../../hub/history/people/directory.ts";
 import { ALL_LIMITS } from "../../hub/history/sql/joint.ts";
 import { DEFAULT_LIMITS as SQL_LIMITS } from "../../hub/history/sql/runner.ts";
@@ -110,12 +109,12 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
       },
       {
         what: "Changes that wait for a flush, at each hub",
-        bound: `${bytesText(PRESSURE_MAX * JOURNAL_BYTES)}, or the changes of ${countText(PRESSURE_MAX * WAITING_PEOPLE)} people`,
+        bound: `${bytesText(PRESSURE.wait * limitsFor(Infinity).journalBytes)}, or the changes of ${countText(PRESSURE.wait * limitsFor(Infinity).people)} people`,
         beyond:
-          `Bulk messages add ${bytesText(DORMANCY.journalBytes)}, and ${countText(Math.round(DORMANCY.overshoot * DORMANCY.people))} people. ` +
-          "The limit is lower if the memory, the store or its disk has little space. " +
-          "Each partition has an equal share. Further writes wait for a flush, and those of people with several waiting " +
-          "changes wait a little earlier. While flushes fail, they are rejected with `CONCORD_UNHEALTHY`.",
+          "The limit is lower with less than 3 GiB of memory, or if the store or its disk has little space. " +
+          "Each partition has an equal share. Further writes wait for a flush. Bulk messages, and people with several " +
+          "waiting changes, wait from three quarters of the limit. While flushes fail, writes beyond the limit are " +
+          "rejected with `CONCORD_UNHEALTHY`.",
         metrics: ["concord_hub_journal_bytes", "concord_hub_waiting_people"],
       },
       {

@@ -81,7 +81,7 @@ export class PageReader {
   async #person(start: PageRequest["starts"][number]): Promise<Stretch[]> {
     const pseudonym = this.#partition.services.keys.pseudonymOf(start.name);
     try {
-      const stretches = this.#partition.has(pseudonym) ? undefined : await this.#filed(pseudonym, start);
+      const stretches = this.#partition.peek(pseudonym) !== undefined ? undefined : await this.#filed(pseudonym, start);
       if (stretches !== undefined) return stretches;
     } catch (error) {
       // A flush may have replaced the file. If it is really missing, the next read fails too.

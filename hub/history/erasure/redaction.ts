@@ -111,8 +111,8 @@ function unlessDamaged(error: unknown): 0 {
 }
 
 async function indexTails(people: LoadedPeople, number: number): Promise<void> {
-  for (const { pseudonym, recovered, tail } of [...(await people.running(number)).retaining]) {
-    if (recovered === undefined && ![...tail.rows.values()].some(mayMention)) continue;
+  for (const { pseudonym, unreplayed, tail } of [...(await people.running(number)).retaining]) {
+    if (unreplayed === undefined && ![...tail.rows.values()].some(mayMention)) continue;
     await people
       .use(pseudonym, (person) => people.services.mentions.note(person, person.tail.rows.values()))
       .catch(unlessDamaged);

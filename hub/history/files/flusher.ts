@@ -5,38 +5,30 @@ import type { Groups } from "../partition/groups.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import { stepSlice } from "../../load/time-slices.ts";
 import { isDamaged } from "../parquet/files.ts";
-import { BULK_PRESSURE_MAX, type Partition, PRESSURE_MAX } from "../partition/partition.ts";
+import type { Partition } from "../partition/partition.ts";
 import type { FlushControl, LoadedPeople } from "../partition/loaded-people.ts";
-import { Dormant } from "../partition/dormant.ts";
+import {
+  admission,
+  BUSY_BYTES,
+  BYSTANDERS_MAX,
+  flushNeed,
+  isBystander,
+  isDueAfterWrite,
+  PRESSURE,
+  RETRY_MS,
+  type Unflushed,
+} from "../model/flush-rules.ts";
 import type { Person } from "../partition/person.ts";
 import { rowAt } from "../partition/reads.ts";
 import { commitPatch } from "../partition/writes.ts";
 
-const WAITING_CHANGES = 1000;
-/** A flush would delay the next writes of a lone writer, so it waits for a pause, or for this many changes. */
-const LONE_WRITER = { pauseMs: 100, changes: 10_000 } as const;
-const OLDEST_CHANGE_MS = 15 * 60_000;
-/** The oldest changes are due earlier by this much for each waiting person, so that the last flush is still in time. */
-const FLUSH_MS = 3;
-const PARALLEL_FLUSHES = 8;
-/**
- * The recipients of bulk messages have their own queue and slots, so that no other flush waits behind a campaign. A
- * bucket needs more slots, because it takes longer to respond. Those beyond `queued` wait for the next tick.
- */
-const BULK = { parallel: 8, parallelInBucket: 32, queued: 4096 } as const;
-/** After a failure, a flush keeps its slot this long, which bounds the attempts while the storage is down. */
-const RETRY_MS = 1000;
-/** A person with this many unflushed bytes is busy. */
-const BUSY_BYTES = 4096;
-/** Up to these limits, the writes of other people pass while one person waits for a flush. */
-const BYSTANDER = { pressureMax: 4 * PRESSURE_MAX, peopleMax: 1000 } as const;
+/** A bucket needs more flushes at a time, because it takes longer to respond. */
+const PARALLEL_FLUSHES = { local: 8, remote: 32 } as const;
 /** Writers that do not wait for each sync wait when this much of a partition is not durable. */
 const UNSYNCED_BYTES = 256 * 1024;
 
 /** A flush that waits for a slot or has one. */
 type Job = Pick<Person, "partition" | "pseudonym">;
-
-type Kind = "bulk" | "other";
 
 interface Flushes {
   readonly jobs: Map<string, Job>;
@@ -46,16 +38,16 @@ interface Flushes {
   progress?: PromiseWithResolvers<void> | undefined;
 }
 
-/** Decides when people are flushed, and slows writers down when flushes fall behind. */
+/** Runs the flushes and holds back the writes that `flush-rules.ts` calls for. */
 export class Flusher implements FlushControl {
   readonly #people: LoadedPeople;
   readonly #groups: Groups;
   readonly #partitions = new WeakMap<Partition, Flushes>();
   readonly #due = new Set<Job>();
-  /** The people with the oldest changes in partitions under pressure. They skip the `#due` queue, which can be long. */
+  /** The flushes that somebody waits for, as in a partition under pressure. They skip `#due`, which can be long. */
   readonly #urgent = new Set<Job>();
-  readonly #bulk = new Set<Job>();
-  readonly #workers: Record<Kind, number> = { bulk: 0, other: 0 };
+  readonly #slots: number;
+  #workers = 0;
   #started = 0;
   /** The error of the last flush, if it failed. */
   failure: Error | undefined;
@@ -63,19 +55,20 @@ export class Flusher implements FlushControl {
   constructor(people: LoadedPeople, groups: Groups) {
     this.#people = people;
     this.#groups = groups;
+    this.#slots = PARALLEL_FLUSHES[people.services.folder.isLocal === true ? "local" : "remote"];
   }
 
   /** Starts the flushes that are due, and trims the journal. */
   async tick(): Promise<void> {
     const nowMs = Date.now();
-    const waiting = this.#people.partitions.reduce((sum, { retainingPeople }) => sum + retainingPeople, 0);
-    const oldestMs = Math.max(OLDEST_CHANGE_MS - FLUSH_MS * waiting, this.#people.services.settings.flushAfterMs);
+    const waiting = this.#people.partitions.reduce((sum, { retaining }) => sum + retaining.size, 0);
     await Promise.allSettled(
       this.#people.numbers.map(async (number) => {
         const partition = await this.#people.running(number);
         const slice = stepSlice("flushes");
         if (slice !== undefined) await slice;
-        this.#scheduleDue(partition, nowMs, oldestMs);
+        partition.updateLimits();
+        this.#scheduleDue(partition, nowMs, waiting);
         this.#relieve(partition);
         partition.renew(nowMs);
         await partition.trim();
@@ -87,7 +80,7 @@ export class Flusher implements FlushControl {
   isBehind(partition: Partition, pseudonym?: string): boolean {
     const { writer } = partition;
     return (
-      writer.offset - writer.durableEnd.offset > UNSYNCED_BYTES || partition.pressureFor(pseudonym) >= BULK_PRESSURE_MAX
+      writer.offset - writer.durableEnd.offset > UNSYNCED_BYTES || partition.pressureFor(pseudonym) >= PRESSURE.throttle
     );
   }
 
@@ -95,28 +88,32 @@ export class Flusher implements FlushControl {
   async admit(partition: Partition, pseudonym?: string, isBulk = false): Promise<void> {
     const { writer } = partition;
     if (writer.offset - writer.durableEnd.offset > UNSYNCED_BYTES) await writer.durable.catch(ignore);
-    while (partition.isRunning && partition.pressureFor(pseudonym) >= BULK_PRESSURE_MAX) {
+    while (partition.isRunning && partition.pressureFor(pseudonym) >= PRESSURE.throttle) {
       this.#relieve(partition);
       const flushes = this.#flushesOf(partition);
       const [oldest] = partition.pressing;
       const cause = oldest && flushes.failures.get(oldest.pseudonym);
       const person = pseudonym === undefined ? undefined : partition.peek(pseudonym);
-      const isHeldEarly = isBulk || (person !== undefined && isBusy(person));
-      if (partition.pressureFor(pseudonym) < PRESSURE_MAX && (cause !== undefined || !isHeldEarly)) return;
-      if (cause !== undefined)
+      const decision = admission({
+        pressure: partition.pressureFor(pseudonym),
+        isBulk,
+        isBusy: person !== undefined && bytesOf(person, BUSY_BYTES) >= BUSY_BYTES,
+        isFlushFailing: cause !== undefined,
+        isBystander: () => person !== undefined && standsBy(person),
+      });
+      if (decision === "accept") return;
+      if (decision === "reject")
         throw new ConcordError(
           "CONCORD_UNHEALTHY",
           "The history cannot write its files, and too many changes are waiting. Check the storage, then try again",
           { cause },
         );
-      if (!isBulk && person !== undefined && isBystander(person)) return;
       await (flushes.progress ??= Promise.withResolvers()).promise;
     }
   }
 
   afterWrite(person: Person, isAlone = false): void {
-    if (person.waiting >= (isAlone ? LONE_WRITER.changes : WAITING_CHANGES))
-      this.#schedule(person.partition, person.pseudonym, this.#due);
+    if (isDueAfterWrite(person.waiting, isAlone)) this.#schedule(person.partition, person.pseudonym, this.#due);
     this.#relieve(person.partition);
   }
 
@@ -155,40 +152,27 @@ export class Flusher implements FlushControl {
     return flushes;
   }
 
-  #scheduleDue(partition: Partition, nowMs: number, oldestMs: number): void {
+  #scheduleDue(partition: Partition, nowMs: number, waitingPeople: number): void {
     const { failures } = this.#flushesOf(partition);
-    // Those who are queued already count too, so each partition has an equal share of the queue.
-    let room = BULK.queued / this.#people.services.hubs.ownership.claims.size;
-    for (const person of failures.size > 0 ? partition.retaining : this.#mayBeDue(partition, nowMs)) {
-      if (!this.#isDue(person, nowMs, oldestMs) && !failures.has(person.pseudonym)) continue;
-      const isBulk = person instanceof Dormant || person.hasOnlyBulkMessages;
-      if (!isBulk || (room -= 1) >= 0) this.#schedule(partition, person.pseudonym, isBulk ? this.#bulk : this.#due);
-    }
-  }
-
-  /** Yields the people who may be due. The dormant ones are in order, so the first that is too recent ends the scan. */
-  *#mayBeDue(partition: Partition, nowMs: number): Generator<Person | Dormant> {
-    yield* partition.retainingAwake;
-    for (const person of partition.retaining) {
-      if (!(person instanceof Dormant)) continue;
-      if (Math.abs(nowMs - person.needs.timeMs) < this.#people.services.settings.flushAfterMs) return;
-      yield person;
-    }
-  }
-
-  #isDue(person: Person | Dormant, nowMs: number, oldestMs: number): boolean {
     const { flushAfterMs } = this.#people.services.settings;
+    for (const person of partition.retaining) {
+      const need = flushNeed(this.#unflushedOf(person, nowMs), flushAfterMs, waitingPeople);
+      if (need !== "none" || failures.has(person.pseudonym))
+        this.#schedule(partition, person.pseudonym, need === "urgent" ? this.#urgent : this.#due);
+    }
+  }
+
+  #unflushedOf(person: Person, nowMs: number): Unflushed {
     const { needs, tail, lastChangeMs } = person;
-    // A time in the future means that the clock was set back, which must not postpone a flush.
-    const since = (timeMs: number): number => Math.abs(nowMs - timeMs);
-    if (since(needs?.timeMs ?? nowMs) >= oldestMs) return true;
-    if (person.waitingMessages > 0 && since(lastChangeMs) >= flushAfterMs) return true;
-    if (person instanceof Dormant) return false;
-    return (
-      (person.waiting >= WAITING_CHANGES && since(lastChangeMs) >= LONE_WRITER.pauseMs) ||
-      (tail.copies.length > 0 && since(lastChangeMs) >= RETRY_MS) ||
-      (tail.open.size > 0 && this.#abandoned(person, nowMs).length > 0)
-    );
+    return {
+      // A time in the future means that the clock was set back, which must not postpone a flush.
+      ageMs: Math.abs(nowMs - (needs?.timeMs ?? nowMs)),
+      idleMs: Math.abs(nowMs - lastChangeMs),
+      changes: person.waiting,
+      messages: person.waitingMessages,
+      hasCopies: tail.copies.length > 0,
+      hasAbandoned: tail.open.size > 0 && this.#abandoned(person, nowMs).length > 0,
+    };
   }
 
   #abandoned({ tail }: Person, nowMs: number): number[] {
@@ -212,10 +196,10 @@ export class Flusher implements FlushControl {
   }
 
   #relieve(partition: Partition): void {
-    if (!partition.isRunning || partition.pressure < 1) return;
+    if (!partition.isRunning || partition.pressure < PRESSURE.flush) return;
     let count = 0;
     for (const { pseudonym } of partition.pressing) {
-      if ((count += 1) > PARALLEL_FLUSHES) return;
+      if ((count += 1) > this.#slots) return;
       this.#schedule(partition, pseudonym, this.#urgent);
     }
   }
@@ -224,20 +208,16 @@ export class Flusher implements FlushControl {
     const { jobs } = this.#flushesOf(partition);
     let job = jobs.get(pseudonym);
     if (job === undefined) jobs.set(pseudonym, (job = { partition, pseudonym }));
-    // A job that waits can move to a more urgent queue.
-    else if (queue === this.#bulk || !(this.#bulk.delete(job) || (queue === this.#urgent && this.#due.delete(job))))
-      return;
+    // A job that waits can move to the urgent queue.
+    else if (queue === this.#due || !this.#due.delete(job)) return;
     queue.add(job);
-    const bulkSlots = partition.services.folder.isLocal === true ? BULK.parallel : BULK.parallelInBucket;
-    const [kind, slots] =
-      queue === this.#bulk ? (["bulk", bulkSlots] as const) : (["other", PARALLEL_FLUSHES] as const);
-    if (this.#workers[kind] < slots) void this.#work(kind);
+    if (this.#workers < this.#slots) void this.#work();
   }
 
-  /** Takes the next job. Every fourth of the others comes from `#due`, so that constant pressure cannot starve it. */
-  #next(kind: Kind): Job | undefined {
-    const isDueNext = (): boolean => this.#urgent.size === 0 || ((this.#started += 1) % 4 === 0 && this.#due.size > 0);
-    const queue = kind === "bulk" ? this.#bulk : isDueNext() ? this.#due : this.#urgent;
+  /** Takes the next job. Every fourth one comes from `#due`, so that constant pressure cannot starve it. */
+  #next(): Job | undefined {
+    const isDueNext = this.#urgent.size === 0 || ((this.#started += 1) % 4 === 0 && this.#due.size > 0);
+    const queue = isDueNext ? this.#due : this.#urgent;
     const [job] = queue;
     if (job !== undefined) queue.delete(job);
     return job;
@@ -249,9 +229,9 @@ export class Flusher implements FlushControl {
     flushes.progress = undefined;
   }
 
-  async #work(kind: Kind): Promise<void> {
-    this.#workers[kind] += 1;
-    for (let job = this.#next(kind); job !== undefined; job = this.#next(kind)) {
+  async #work(): Promise<void> {
+    this.#workers += 1;
+    for (let job = this.#next(); job !== undefined; job = this.#next()) {
       const { partition, pseudonym } = job;
       try {
         await this.flush(job);
@@ -263,7 +243,7 @@ export class Flusher implements FlushControl {
       this.#wake(partition);
       this.#relieve(partition);
     }
-    this.#workers[kind] -= 1;
+    this.#workers -= 1;
   }
 
   async #failed({ partition, pseudonym }: Job, error: Error): Promise<void> {
@@ -273,32 +253,30 @@ export class Flusher implements FlushControl {
       detail: error.message,
     });
     this.#wake(partition);
+    // The flush keeps its slot, which bounds the attempts while the storage is down.
     await sleep(RETRY_MS, undefined, { ref: false });
   }
 }
 
-const bytesOf = ({ tail }: Person | Dormant): number =>
-  [...tail.rows.values()].reduce((sum, { json }) => sum + json.length, 0);
-
-function isBusy({ tail }: Person): boolean {
+/** Returns the size of a person's tail. The count stops when it reaches `enough`. */
+function bytesOf({ tail }: Person, enough = Infinity): number {
   let bytes = 0;
-  for (const { json } of tail.rows.values()) if ((bytes += json.length) >= BUSY_BYTES) return true;
-  return false;
+  for (const { json } of tail.rows.values()) if ((bytes += json.length) >= enough) break;
+  return bytes;
 }
 
 /** Caches the size of each partition's largest tail, because every waiting write needs it after every flush. */
 const LARGEST_TAILS = new WeakMap<Partition, { readonly state: string; readonly bytes: number }>();
 
-/** Returns whether a single other person has filled the partition, while this one has written little. */
-function isBystander(person: Person): boolean {
+function standsBy(person: Person): boolean {
   const { partition } = person;
-  const { retainingPeople, journalBytes, pressure } = partition;
-  if (pressure >= BYSTANDER.pressureMax || retainingPeople > BYSTANDER.peopleMax) return false;
-  const state = `${journalBytes} ${retainingPeople}`;
+  const { retaining, journalBytes } = partition;
+  if (retaining.size > BYSTANDERS_MAX) return false;
+  const state = `${journalBytes} ${retaining.size}`;
   let largest = LARGEST_TAILS.get(partition);
   if (largest?.state !== state) {
-    largest = { state, bytes: Math.max(...Array.from(partition.retaining, bytesOf)) };
+    largest = { state, bytes: Math.max(...Array.from(retaining, (each) => bytesOf(each))) };
     LARGEST_TAILS.set(partition, largest);
   }
-  return largest.bytes > journalBytes / 4 && bytesOf(person) < journalBytes / 64;
+  return isBystander(bytesOf(person), largest.bytes, journalBytes);
 }

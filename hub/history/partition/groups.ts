@@ -117,7 +117,7 @@ export class Groups {
   async #finishIn(number: number): Promise<void> {
     const partition = await this.#people.running(number);
     const groups = [...partition.retaining].filter(
-      ({ recovered, tail }) => recovered !== undefined || tail.copies.length > 0,
+      ({ unreplayed, tail }) => unreplayed !== undefined || tail.copies.length > 0,
     );
     await mapInParallel(groups, ({ pseudonym }) =>
       this.#people

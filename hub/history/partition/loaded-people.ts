@@ -4,7 +4,7 @@ import { within } from "../../../common/timers.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import { Partition } from "./partition.ts";
-import { Person } from "./person.ts";
+import type { Person } from "./person.ts";
 import type { Services } from "./services.ts";
 
 /** A handover waits this long for running writes. Those that come later cannot harm the next owner. */
@@ -146,8 +146,7 @@ export class LoadedPeople {
     this.#slots.delete(number);
     this.services.feeds.delete(number);
     if (partition === undefined) return;
-    for (const person of partition.isRunning ? partition.retaining : [])
-      if (person instanceof Person) person.recordSending();
+    for (const person of partition.isRunning ? partition.retaining : []) person.recordSending();
     const stopped = Promise.allSettled([partition.stop(movedError()), partition.writer.durable]);
     await within(HANDOVER_MS, stopped);
   }

@@ -1,33 +1,33 @@
-import { LRUCache } from "lru-cache";
 import { op } from "../../../node/client/store/operations.ts";
 import type { PutOperation } from "../../../node/contract/operations.ts";
-import { invariant } from "../../../common/assert.ts";
 import { InFlight } from "../../../common/in-flight.ts";
 import { ConcordError, isStoreFull } from "../../../common/errors.ts";
 import { type Claim, movedError, writeAsOwner } from "../../cluster/ownership.ts";
 import { ConcordJournal } from "../../journal/concord-journal.ts";
-import { FENCE, JournalWriter, type JournalPoint, type Receipt, recordsOf } from "../../journal/writer.ts";
+import {
+  FENCE,
+  JournalWriter,
+  type JournalPoint,
+  type JournalSlice,
+  type Receipt,
+  recordsOf,
+} from "../../journal/writer.ts";
 import { FileStates } from "./file-states.ts";
-import { fitted } from "../../load/memory.ts";
+import { fitted, MEMORY_BYTES } from "../../load/memory.ts";
 import { probeWrites } from "../../load/space.ts";
 import type { AnyFeedItem, JournalListener } from "./listeners.ts";
 import { UnconfirmedMerges } from "./unconfirmed-merges.ts";
 import { ignore, Mutex } from "../../../common/concurrency.ts";
-import { DORMANCY, Dormant, dormantPeopleMax } from "./dormant.ts";
-import { Person } from "./person.ts";
+import { journalPressure, type Limits, limitsFor, peoplePressure } from "../model/flush-rules.ts";
+import { PeopleInMemory } from "./people-in-memory.ts";
+import { type OldestJournalEntry, Person } from "./person.ts";
 import { feedPositionOf, holdForFeed, partitionName, putStart, startOf } from "./positions.ts";
 import { ReadAhead } from "./read-ahead.ts";
 import type { Services } from "./services.ts";
 import { pseudonymIn } from "./tail.ts";
 
-// These three limits are for all partitions of a hub together. They bound memory however many people there are.
-const IDLE_PEOPLE = 10_000;
-export const WAITING_PEOPLE = 16_000;
-export const JOURNAL_BYTES = 128 * 1024 * 1024;
-/** At this pressure, writers wait for flushes. */
-export const PRESSURE_MAX = 2;
-/** Bulk writes, and those of busy people, wait at this lower pressure to leave room for others. */
-export const BULK_PRESSURE_MAX = 0.75 * PRESSURE_MAX;
+/** All partitions of a hub together cache this many flushed people. */
+const CACHED_PEOPLE = 10_000;
 /** This is well below the shortest retention that a Kafka topic may have. */
 const RENEWAL_MS = 6 * 3_600_000;
 
@@ -51,22 +51,14 @@ export class Partition {
   /** The total size of the records so far, excluding repeats, which another flush would only write again. */
   newBytes: number;
   readonly #name: string;
-  /** The people who are in use, or who wait for a flush and cannot shrink. */
-  readonly #active = new Map<string, Person>();
-  /** The unused people who have nothing to flush. */
-  readonly #idle: LRUCache<string, Person>;
-  /** The unused people who wait for a flush. They shrink when they are evicted. */
-  readonly #resting: LRUCache<string, Person>;
-  readonly #retaining = new Map<string, Person | Dormant>();
-  /** The people with changes that no flush has picked up, except the dormant ones. */
-  readonly #waiting = new Set<Person>();
-  #dormant = 0;
-  /** The highest value of `#dormant` since it was last 0. */
-  #dormantPeak = 0;
+  readonly #people: PeopleInMemory<Person>;
+  /** The journal's offset when this object was opened. */
+  readonly #openedAt: number;
   /** The events in each entry that is not durable yet, which save the feed decrypting it. */
   readonly #unconfirmed = new InFlight<number, AnyFeedItem[]>();
   readonly #fileWork = new Set<Promise<unknown>>();
   readonly #trimming = new Mutex();
+  #limits: Limits;
   #trimmed: number;
   #renewedMs = Date.now();
   #failure: ConcordError | undefined;
@@ -76,17 +68,12 @@ export class Partition {
     this.claim = claim;
     this.unconfirmedMerges = merges;
     this.#name = partitionName(claim.number);
+    this.#limits = limitsOf(services);
     this.#trimmed = start;
-    this.newBytes = end.offset;
+    this.newBytes = this.#openedAt = end.offset;
     const { ownership } = services.hubs;
     const expected = Math.ceil(ownership.partitions / Math.max(1, ownership.hubs().length));
-    this.#idle = new LRUCache({ max: Math.ceil(fitted(IDLE_PEOPLE) / expected) });
-    this.#resting = new LRUCache({
-      max: Math.ceil(fitted(DORMANCY.loadedPeople) / expected),
-      dispose: (person, _, reason) => {
-        if (reason === "evict") this.#shrink(person);
-      },
-    });
+    this.#people = new PeopleInMemory(Math.ceil(fitted(CACHED_PEOPLE) / expected));
     this.readAhead = new ReadAhead(expected);
     this.writer = new JournalWriter(services.journal, this.#name, end, {
       appended: (at, entry) => {
@@ -120,16 +107,16 @@ export class Partition {
         "CONCORD_STORAGE_DAMAGED",
         `The journal partition ${name} ends at ${end}, but the store has read it up to ${start}. Check that the journal is the right one`,
       );
-    const recovered = new Map<string, Dormant>();
+    const recovered = new Map<string, { needs: OldestJournalEntry; records: JournalSlice[] }>();
     let offset = 0;
     for await (const { at, entry } of start < end ? services.journal.read(name, start, NEVER) : []) {
       // The time 0 makes the flush due at once.
       const needs = { at, offset, newBytes: offset, timeMs: 0 };
       for (const record of recordsOf(entry)) {
         const pseudonym = pseudonymIn(record);
-        let dormant = recovered.get(pseudonym);
-        if (dormant === undefined) recovered.set(pseudonym, (dormant = new Dormant(pseudonym, needs)));
-        dormant.recovered?.push(record);
+        const found = recovered.get(pseudonym);
+        if (found === undefined) recovered.set(pseudonym, { needs, records: [record] });
+        else found.records.push(record);
       }
       offset += entry.length;
       if (at >= end - 1) break;
@@ -139,13 +126,16 @@ export class Partition {
     partition.mayBeFull = wasFull;
     // The claim's roster stays valid, except for the people whose changes may have been lost.
     if (former !== undefined)
-      for (const pseudonym of [...former.outdated, ...former.#active.keys(), ...former.#retaining.keys()])
-        partition.outdated.add(pseudonym);
+      for (const pseudonym of [...former.outdated, ...former.#people.pinned.keys()]) partition.outdated.add(pseudonym);
     // An append whose outcome was unknown may have added an entry.
     partition.#feed?.extend(end);
-    for (const dormant of recovered.values()) {
-      partition.#putDormant(dormant);
-      partition.outdated.add(dormant.pseudonym);
+    for (const [pseudonym, { needs, records }] of recovered) {
+      const person = partition.#people.acquire(new Person(pseudonym, partition));
+      person.needs = needs;
+      person.unreplayed = records;
+      partition.#people.reset(person, "recovered");
+      partition.release(person);
+      partition.outdated.add(pseudonym);
     }
     return partition;
   }
@@ -159,23 +149,12 @@ export class Partition {
   }
 
   get cachedPeople(): number {
-    return this.#active.size + this.#idle.size + this.#resting.size;
+    return this.#people.size;
   }
 
-  /** The people who need journal entries, roughly from the oldest entry to the newest. */
-  get retaining(): MapIterator<Person | Dormant> {
-    return this.#retaining.values();
-  }
-
-  /** Those of `retaining` who are not dormant, in any order. */
-  get retainingAwake(): Person[] {
-    return [...this.#active.values(), ...this.#resting.values()].filter(({ pseudonym }) =>
-      this.#retaining.has(pseudonym),
-    );
-  }
-
-  get retainingPeople(): number {
-    return this.#retaining.size;
+  /** See `PeopleInMemory.retaining`. */
+  get retaining(): ReadonlySet<Person> {
+    return this.#people.retaining;
   }
 
   /** The size of the entries that are still needed. */
@@ -184,39 +163,38 @@ export class Partition {
     return this.writer.offset - (oldest?.needs?.offset ?? this.writer.offset);
   }
 
-  /** Above 1, the first people in `pressing` must be flushed early. */
+  /** See `PRESSURE`. */
   get pressure(): number {
-    const share = (this.#dormant / dormantPeopleMax()) * this.services.hubs.ownership.claims.size;
-    const byDormant = share < DORMANCY.overshoot ? share : Math.max(share, BULK_PRESSURE_MAX);
-    return Math.max(this.#loadedPressure, byDormant, this.journalPressure);
+    return Math.max(this.#peoplePressure, this.journalPressure);
   }
 
   /** The people whose flushes lower the pressure, oldest first. */
-  get pressing(): Iterable<Person | Dormant> {
-    return this.#loadedPressure < this.pressure ? this.retaining : this.#waiting;
+  get pressing(): ReadonlySet<Person> {
+    return this.#peoplePressure < this.pressure ? this.retaining : this.#people.unflushed;
   }
 
-  get #loadedPressure(): number {
-    return (this.#waiting.size / WAITING_PEOPLE) * this.services.hubs.ownership.claims.size;
+  get #peoplePressure(): number {
+    return peoplePressure(this.#people.unflushed.size, this.#limits, this.services.hubs.ownership.claims.size);
   }
 
   /** The part of the pressure that comes from the size of the journal. */
   get journalPressure(): number {
     const { space, hubs } = this.services;
-    const { size } = hubs.ownership.claims;
     const [oldest] = this.retaining;
-    // The allowance follows the peak, or flushing a dormant person could raise the pressure.
-    const allowance = Math.min(DORMANCY.journalBytesOfPerson * this.#dormantPeak, fitted(DORMANCY.journalBytes) / size);
-    const share = Math.max(
-      (this.journalBytes - allowance) / fitted(JOURNAL_BYTES),
-      (this.newBytes - (oldest?.needs?.newBytes ?? this.newBytes)) / space.journalBytes,
-    );
-    return share * size;
+    if (oldest?.needs === undefined) return 0;
+    const { offset, newBytes } = oldest.needs;
+    const use = {
+      bytes: this.writer.offset - offset,
+      recoveredBytes: Math.max(0, this.#openedAt - offset),
+      shareOfSpace: (this.newBytes - newBytes) / space.journalBytes,
+    };
+    return journalPressure(use, this.#limits, hubs.ownership.claims.size);
   }
 
   /** Returns the pressure that a write would add to. A person who waits for a flush already adds only to the journal. */
   pressureFor(pseudonym: string | undefined): number {
-    return pseudonym !== undefined && this.#retaining.has(pseudonym) ? this.journalPressure : this.pressure;
+    const state = pseudonym === undefined ? undefined : this.#people.peek(pseudonym)?.state;
+    return state === undefined || state === "flushed" ? this.pressure : this.journalPressure;
   }
 
   checkRunning(): void {
@@ -240,29 +218,16 @@ export class Partition {
   /** Returns the only object for this person, which may not be loaded yet. Pass it to `release` afterwards. */
   acquire(pseudonym: string): Person {
     this.checkRunning();
-    const person = this.#activate(pseudonym);
-    person.users += 1;
-    return person;
+    return this.#people.acquire(this.#people.peek(pseudonym) ?? new Person(pseudonym, this));
   }
 
-  /** Returns false if the person's key entry and files have all of their changes, and nothing is about to change them. */
-  has(pseudonym: string): boolean {
-    return this.peek(pseudonym) !== undefined || (this.isRunning && this.#retaining.has(pseudonym));
-  }
-
-  /** Returns the person if they are in memory and not dormant. */
+  /** Returns the person if they are in memory. If not, their key entry and files have all of their changes. */
   peek(pseudonym: string): Person | undefined {
-    if (!this.isRunning) return undefined;
-    return this.#active.get(pseudonym) ?? this.#idle.peek(pseudonym) ?? this.#resting.peek(pseudonym);
+    return this.isRunning ? this.#people.peek(pseudonym) : undefined;
   }
 
   release(person: Person): void {
-    person.users -= 1;
-    if (person.users > 0) return;
-    const isWaiting = person.needs !== undefined;
-    if (isWaiting && person.isLoaded && !person.hasOnlyBulkMessages) return;
-    this.#active.delete(person.pseudonym);
-    (isWaiting ? this.#resting : this.#idle).set(person.pseudonym, person);
+    this.#people.release(person);
   }
 
   /** Adds a record to the journal. Pass its content as `change` if `changeIn` would return it. */
@@ -277,16 +242,12 @@ export class Partition {
   }
 
   changed(person: Person): void {
-    this.#retaining.set(person.pseudonym, person);
-    this.#waiting.add(person);
+    this.#people.changed(person);
     this.outdated.add(person.pseudonym);
   }
 
   flushed(person: Person): void {
-    this.#retaining.delete(person.pseudonym);
-    this.#waiting.delete(person);
-    if (person.needs !== undefined) this.#retaining.set(person.pseudonym, person);
-    if (person.waiting > 0) this.#waiting.add(person);
+    this.#people.reset(person, person.needs === undefined ? "flushed" : person.waiting > 0 ? "unflushed" : "retained");
   }
 
   /** Runs work that changes files. A successor of this partition lists the files only when all such work has ended. */
@@ -295,6 +256,11 @@ export class Partition {
     const running = work();
     this.#fileWork.add(running);
     return running.finally(() => this.#fileWork.delete(running));
+  }
+
+  /** The limits depend on the versions of the registered hubs, which are too slow to look up for each write. */
+  updateLimits(): void {
+    this.#limits = limitsOf(this.services);
   }
 
   /**
@@ -367,45 +333,12 @@ export class Partition {
   /** Resolves when this object no longer touches the storage. */
   async stop(reason: ConcordError): Promise<void> {
     this.#failure ??= reason;
-    for (const person of this.#active.values()) for (const follower of person.followers) follower.wake();
+    for (const person of this.#people.pinned.values()) for (const follower of person.followers) follower.wake();
     await Promise.allSettled([...this.#fileWork, this.trim()]);
   }
-
-  #activate(pseudonym: string): Person {
-    let person = this.#active.get(pseudonym);
-    if (person !== undefined) return person;
-    person = this.#idle.get(pseudonym) ?? this.#resting.get(pseudonym) ?? this.#personFor(pseudonym);
-    if (!this.#idle.delete(pseudonym)) this.#resting.delete(pseudonym);
-    this.#active.set(pseudonym, person);
-    return person;
-  }
-
-  /** Returns the object for a person who has none. It takes their place if they are dormant. */
-  #personFor(pseudonym: string): Person {
-    const dormant = this.#retaining.get(pseudonym);
-    if (dormant === undefined) return new Person(pseudonym, this);
-    invariant(dormant instanceof Dormant, "A person who waits for a flush must stay in memory");
-    const former = dormant.shrunk?.former.deref();
-    const person = former instanceof Person ? former : new Person(pseudonym, this, dormant);
-    this.#retaining.set(pseudonym, person);
-    this.#waiting.add(person);
-    if ((this.#dormant -= 1) === 0) this.#dormantPeak = 0;
-    return person;
-  }
-
-  #shrink(person: Person): void {
-    // An older hub that took this partition over would stop its writes until it had flushed most dormant people.
-    if (person.isLoaded && !(person.hasOnlyBulkMessages && this.services.hubs.supports("dormantPeople")))
-      return void this.#active.set(person.pseudonym, person);
-    this.#waiting.delete(person);
-    this.#putDormant(person.shrink());
-  }
-
-  #putDormant(dormant: Dormant): void {
-    this.#retaining.set(dormant.pseudonym, dormant);
-    this.#dormantPeak = Math.max(this.#dormantPeak, (this.#dormant += 1));
-  }
 }
+
+const limitsOf = ({ hubs }: Services): Limits => limitsFor(MEMORY_BYTES, !hubs.supports("largeBacklogs"));
 
 const confirmationKey = ({ prefix }: Services, { number }: Claim): string => `${prefix}directory/${number}`;
 

@@ -1,23 +1,26 @@
 import { randomUUID } from "node:crypto";
 import { ConcordError } from "../../../common/errors.ts";
 import { invariant } from "../../../common/assert.ts";
-import type { JournalPoint } from "../../journal/writer.ts";
+import type { JournalPoint, JournalSlice } from "../../journal/writer.ts";
 import { decrypt, encrypt } from "../keys/cipher.ts";
 import type { Activity, FileIndex, FileState, Handling, PersonKey } from "../keys/keys.ts";
 import { ignore, Mutex } from "../../../common/concurrency.ts";
 import { ERASED, fileAt, fileNamed, resolveFiles, type StoredFile } from "../parquet/layout.ts";
 import { applyChange } from "./activity.ts";
-import { Dormant, type OldestJournalEntry, pack, type State, unpack } from "./dormant.ts";
 import type { PersonListener } from "./listeners.ts";
-import { mayMention } from "./mentions.ts";
 import type { Partition } from "./partition.ts";
-import { isLive, type Row } from "../model/row.ts";
+import type { PersonState } from "./people-in-memory.ts";
+import type { Row } from "../model/row.ts";
 import { type Change, contentOf, JOURNAL_PURPOSE, type JournalRecord, rowFrom, STOPPED, Tail } from "./tail.ts";
 
 const NO_ACTIVITY = { messages: 0, changed: 0 } as const;
 const NO_TEXT = { offset: 0, text: "" } as const;
-/** A person with a larger tail has done more than receive a campaign. */
-const BULK_TAIL = { rows: 8, bytes: 16 * 1024 } as const;
+
+/** The oldest journal entry that a person needs, and when that need began. */
+export interface OldestJournalEntry extends JournalPoint {
+  readonly newBytes: number;
+  readonly timeMs: number;
+}
 
 /**
  * One person's history in memory: the list of its files, and the tail that is newer than they are.
@@ -53,15 +56,16 @@ export class Person {
   readonly copying = new Mutex();
   /** Held while a follower reads stored messages. It is never held together with another of these locks. */
   readonly catchingUp = new Mutex();
-  /** The operations and followers that keep this object in its partition. */
+  /** Only `PeopleInMemory` changes these two. */
+  state: PersonState = "flushed";
   users = 0;
   needs: OldestJournalEntry | undefined;
   lastChangeMs = 0;
   /** The caller of the latest write. Its share of space also pays for what follows, such as statuses and copies. */
   payer: string | undefined;
   isLoaded = false;
-  /** The records from which the person is loaded, if they wait for a flush. */
-  #dormant: Dormant | undefined;
+  /** The records that were in the journal when the partition was opened, until `load` has replayed them. */
+  unreplayed: readonly JournalSlice[] | undefined;
   #needsAfterFlush: Person["needs"];
   #snapshotted = 0;
   #waiting = 0;
@@ -71,19 +75,9 @@ export class Person {
   #loading: Promise<void> | undefined;
   #cacheKey: string | undefined;
 
-  constructor(pseudonym: string, partition: Partition, dormant?: Dormant) {
+  constructor(pseudonym: string, partition: Partition) {
     this.pseudonym = pseudonym;
     this.partition = partition;
-    if (dormant === undefined) return;
-    this.#dormant = dormant;
-    this.needs = dormant.needs;
-    this.lastChangeMs = dormant.lastChangeMs;
-    this.#durable = dormant.shrunk?.durable ?? this.#durable;
-  }
-
-  /** See `Dormant.recovered`. */
-  get recovered(): Dormant["recovered"] {
-    return this.#dormant?.recovered;
   }
 
   /** Resolves when every change so far is durable, and rejects with the journal's error. */
@@ -96,45 +90,9 @@ export class Person {
     return this.#waiting;
   }
 
-  /** See `Dormant.waitingMessages`. */
+  /** The number of messages with changes that are only in the journal. Before a replay, each record counts. */
   get waitingMessages(): number {
-    return this.#dormant?.waitingMessages ?? this.tail.rows.size;
-  }
-
-  /**
-   * Whether the person has little more than a bulk message to flush, and nothing that makes the flush pressing, such as
-   * old text that must leave the disk.
-   */
-  get hasOnlyBulkMessages(): boolean {
-    const { rows, open, sending, copies, released } = this.tail;
-    if (rows.size > BULK_TAIL.rows || open.size + sending.size + copies.length + released.size > 0) return false;
-    let [hasBulk, bytes] = [false, 0];
-    for (const { json } of rows.values()) {
-      if ((bytes += json.length) > BULK_TAIL.bytes) return false;
-      hasBulk ||= json.includes('"bulk":true');
-    }
-    const isPlain = (row: Row): boolean => isLive(row) && !row.json.includes('"edited":') && !mayMention(row);
-    return (
-      hasBulk && !this.hasLeftovers && this.key?.profile === this.key?.savedProfile && [...rows.values()].every(isPlain)
-    );
-  }
-
-  /** Returns a small replacement for a campaign's recipient, or for a person who could not be loaded. */
-  shrink(): Dormant {
-    if (this.#dormant !== undefined) return this.#dormant;
-    const { needs, files, isListed, tail, activity, payer } = this;
-    invariant(needs !== undefined && this.users === 0, "Only a person who waits and is not in use can shrink");
-    const bytes = pack({
-      personId: this.existingKey.id,
-      files,
-      isListed,
-      tail,
-      activity,
-      waiting: this.#waiting,
-      payer,
-    });
-    const shrunk = { bytes, messages: tail.rows.size, durable: this.#durable, former: new WeakRef(this) };
-    return new Dormant(this.pseudonym, needs, this.lastChangeMs, shrunk);
+    return this.unreplayed?.length ?? this.tail.rows.size;
   }
 
   /** The number of the next change. It skips the numbers that may have been used before an erasure or a restore. */
@@ -176,31 +134,17 @@ export class Person {
   async #load(): Promise<void> {
     const { services, hasCurrentActivities, fileStates } = this.partition;
     // A file that the key entry lacks needs a record in the journal, a restore, or a file state that was not saved.
-    const isCurrent = this.#dormant === undefined && hasCurrentActivities && fileStates.isCertain(this.pseudonym);
+    const isCurrent = this.unreplayed === undefined && hasCurrentActivities && fileStates.isCertain(this.pseudonym);
     const key = await services.keys.find(this.pseudonym);
     const saved = key?.fileState?.index;
     const index = services.indexesFiles && saved?.era === fileStates.era ? saved : undefined;
-    const state = this.#dormant?.shrunk && unpack(this.#dormant.shrunk.bytes);
-    // With another id, the state belongs to a history that was erased.
-    if (key !== undefined && key.id === state?.personId) this.#resume(key, state);
-    else if (key !== undefined && index !== undefined && isCurrent) this.#loadFromIndex(key, index);
+    if (key !== undefined && index !== undefined && isCurrent) this.#loadFromIndex(key, index);
     else await this.#loadFromStorage(key);
     if (this.key !== undefined) this.index = index;
     this.#snapshotted = this.tail.changed;
     if (this.activity.stale !== undefined) this.partition.outdated.add(this.pseudonym);
-    this.#dormant = undefined;
+    this.unreplayed = undefined;
     this.isLoaded = true;
-  }
-
-  #resume(key: PersonKey, { files, isListed, tail, activity, waiting, payer }: State): void {
-    this.key = key;
-    this.files = files;
-    this.isListed = isListed;
-    this.tail = tail;
-    this.activity = activity;
-    this.keptActivity = key.fileState?.activity;
-    this.#waiting = waiting;
-    this.payer = payer;
   }
 
   #loadFromIndex(key: PersonKey, index: FileIndex): void {
@@ -235,7 +179,7 @@ export class Person {
     const { fileStates } = this.partition;
     const names = key === undefined ? [] : await files.list(key);
     // A flush that was killed may not have synced the folder, and the file state and the journal are about to rely on it.
-    if (key !== undefined && names.length > 0 && this.recovered !== undefined) await files.sync(key);
+    if (key !== undefined && names.length > 0 && this.unreplayed !== undefined) await files.sync(key);
     if (key !== undefined && names.includes(ERASED)) {
       // A restore has brought back the key of a person who was removed.
       await erasures.deleteMarked(this, key);
@@ -258,7 +202,7 @@ export class Person {
     const filed = this.files.reduce((changed, file) => Math.max(changed, file.changed), 0);
     const tail = new Tail(filed, key.fileState?.gaps);
     let { changed: covered, ...activity }: NonNullable<FileState["activity"]> = key.fileState?.activity ?? NO_ACTIVITY;
-    for (const { personId, encrypted } of this.recovered?.map(contentOf) ?? []) {
+    for (const { personId, encrypted } of this.unreplayed?.map(contentOf) ?? []) {
       // Records with another id belong to a history that was erased.
       if (personId !== key.id) continue;
       const json = decrypt(key.cipher, JOURNAL_PURPOSE, encrypted);

@@ -216,7 +216,7 @@ export class PeopleDirectory {
   async #saved(pseudonym: string): Promise<PersonInfo[] | undefined> {
     const { hubs, keys } = this.#people.services;
     const partition = this.#people.ifRunning(hubs.partitionOf(pseudonym));
-    if (partition?.hasCurrentActivities !== true || partition.has(pseudonym)) return undefined;
+    if (partition?.hasCurrentActivities !== true || partition.peek(pseudonym) !== undefined) return undefined;
     if (partition.outdated.has(pseudonym)) return undefined;
     const key = await keys.find(pseudonym);
     const activity = key?.fileState?.activity;

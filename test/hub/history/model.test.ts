@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
 import { sized } from "../../support/depth.ts";
-import { shrinkEarly } from "../../support/hub/dormancy.ts";
 import { FAULTS } from "../../support/hub/faults.ts";
 import { indexFiles } from "../../support/hub/file-index.ts";
 import { GROUP, type Profile, Run } from "../model/run.ts";
@@ -28,7 +27,6 @@ async function explained(run: Run, work: () => Promise<void>): Promise<void> {
 }
 
 test.each(SEEDS)("every way to read agrees with the model, seed %i", async (seed) => {
-  const dormancy = shrinkEarly();
   if (seed % 3 !== 0) indexFiles();
   await using run = await Run.start(seed, profileOf(seed));
   await explained(run, async () => {
@@ -39,7 +37,6 @@ test.each(SEEDS)("every way to read agrees with the model, seed %i", async (seed
     await run.checkEverything();
   });
   expect(run.rig.faults).not.toEqual([]);
-  expect(dormancy.wakes).toBeGreaterThan(0);
 });
 
 /** Each scenario prepares a history, and returns the operation whose steps are hit one after the other. */

@@ -10,6 +10,8 @@ import { History } from "../../../hub/history/index.ts";
 import { openIdentity } from "../../../hub/history/keys/identity.ts";
 import { openFolder } from "../../../hub/history/moving/copy.ts";
 import { openEngine } from "../../../hub/history/open.ts";
+import { limitsFor, PRESSURE } from "../../../hub/history/model/flush-rules.ts";
+import { MEMORY_BYTES } from "../../../hub/load/memory.ts";
 import type { OpenOptions } from "../../../hub/history/model/options.ts";
 import { locationError } from "../../../common/objects/location.ts";
 import { connect } from "../../../node/client/index.ts";
@@ -534,11 +536,12 @@ describe("a bucket", () => {
 
   test("while it rejects writes, changes wait in the journal up to a limit, and are flushed afterwards", async () => {
     const bucket = await newBucket();
-    // With this many partitions, each has a limit of only 256 KiB.
+    // With this many partitions, each has a limit of a few hundred kilobytes, which three messages exceed.
     const engine = await open({ history: "s3://bucket/chats", env: bucket.env, partitions: 1024 });
     bucket.answers = (request) =>
       request.startsWith("PUT") ? [403, "<Error><Code>AccessDenied</Code></Error>"] : undefined;
-    const append = () => engine.append("ann", [{ text: "x".repeat(100_000) }]);
+    const text = "x".repeat((0.4 * PRESSURE.wait * limitsFor(MEMORY_BYTES).journalBytes) / 1024);
+    const append = () => engine.append("ann", [{ text }]);
     for (let at = 0; at < 3; at += 1) await append();
     await expect(append()).rejects.toMatchObject({ ...code("UNHEALTHY"), retryable: true });
     expect(engine.status()).toMatchObject({ flushFailing: true, waitingMessages: 3 });

@@ -1,9 +1,8 @@
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import { RECONNECTION } from "../../../hub/history/background.ts";
 import { Flusher } from "../../../hub/history/files/flusher.ts";
-import { DORMANCY } from "../../../hub/history/partition/dormant.ts";
+import { Person } from "../../../hub/history/partition/person.ts";
 import { NEVER_MS, TestDelivery } from "../../support/hub/delivery.ts";
-import { shrinkEarly } from "../../support/hub/dormancy.ts";
 import { TestHistory } from "../../support/hub/history.ts";
 
 test("a lone writer's flush waits for a pause", async () => {
@@ -22,65 +21,76 @@ test("a lone writer's flush waits for a pause", async () => {
 
 const RECIPIENTS = 20;
 
-/** Sends a campaign, and waits until all recipients but one are dormant. */
 async function afterCampaign(): Promise<TestDelivery> {
   const rig = await TestDelivery.open();
   await rig.sendMany(RECIPIENTS, (at) => ({ to: String(at), id: "offer", campaign: "spring" }));
   await expect.poll(async () => (await rig.delivery.campaigns.get("spring")).counts.sent).toBe(RECIPIENTS);
-  await rig.engine.directory.list({ search: "shop" });
-  await expect.poll(() => rig.engine.status()).toMatchObject({ cachedPeople: 1, waitingMessages: RECIPIENTS });
   return rig;
 }
 
-const personOf = ({ engine }: TestDelivery, name: string) => engine.runner.use(engine.pseudonymOf(name), (it) => it);
+const personOf = ({ engine }: TestDelivery | TestHistory, name: string) =>
+  engine.runner.use(engine.pseudonymOf(name), (person) => person);
 
-test("dormant people are read, changed and flushed with one operation on the folder each", async () => {
-  shrinkEarly();
-  const rig = await afterCampaign();
-  using operations = vi.spyOn(rig.storage, "intercept");
-  const { added } = await rig.delivery.send([{ account: "shop", to: "3", text: "3", id: "offer", campaign: "spring" }]);
-  expect(added).toBe(0);
-  await rig.reached("sent", await rig.send("4", "Reply"));
-  const { items } = await rig.engine.directory.list({});
-  expect(items.map(({ changed }) => changed).sort()).toEqual([...Array<number>(RECIPIENTS - 1).fill(2), 4]);
+test("a person's state follows what the journal holds for them", async () => {
+  await using rig = await TestHistory.open({ flushAfterMs: NEVER_MS });
+  const state = async () => (await personOf(rig, "ann")).state;
+  expect(await state()).toBe("flushed");
+  const { messages } = await rig.engine.append("ann", [{ text: "Hel", status: "open" }]);
+  expect(await state()).toBe("unflushed");
   await rig.engine.flush();
-  const used = operations.mock.calls.map(([name]) => /^folder\.\w+/.exec(name)?.[0]).filter(Boolean);
-  expect(used).toEqual(Array(RECIPIENTS).fill("folder.write"));
-  expect(rig.engine.status().waitingPeople).toBe(0);
-  await rig.storage.crashAndRestart();
-  expect(await rig.history("shop:4")).toMatchObject([{ id: "offer", status: "sent" }, { text: "Reply" }]);
+  expect(await state()).toBe("retained");
+
+  using _people = vi.spyOn(RECONNECTION, "people", "get").mockReturnValue(0);
+  using _pause = vi.spyOn(RECONNECTION, "pauseMs", "get").mockReturnValue(NEVER_MS);
+  await rig.crashAndRestart();
+  expect(await state()).toBe("recovered");
+  await rig.engine.update("ann", messages[0]!.id, { status: "complete" });
+  expect(await state()).toBe("unflushed");
+  await rig.engine.flush();
+  expect(await state()).toBe("flushed");
 });
 
-test("whoever still has the object of a dormant person sees an erasure", async () => {
-  using limit = vi.spyOn(DORMANCY, "loadedPeople", "get").mockReturnValue(1);
+test("the people and entries that a partition recovers add no pressure", async () => {
   const rig = await afterCampaign();
-  limit.mockRestore();
-  const person = await personOf(rig, "shop:0");
-  await personOf(rig, "shop:1");
-  expect(person.partition.peek(person.pseudonym)).toBeUndefined();
-  await rig.engine.erase("shop:0");
-  expect(person.key).toBeUndefined();
+  const pressure = async (): Promise<number> => {
+    const { partition } = await personOf(rig, "shop:0");
+    using _space = vi.spyOn(partition.services.space, "journalBytes", "get").mockReturnValue(Infinity);
+    return partition.pressure;
+  };
+  expect(await pressure()).toBeGreaterThan(0);
+  using _people = vi.spyOn(RECONNECTION, "people", "get").mockReturnValue(0);
+  using _pause = vi.spyOn(RECONNECTION, "pauseMs", "get").mockReturnValue(NEVER_MS);
+  await rig.crash();
+  expect([rig.engine.status().waitingPeople, await pressure()]).toEqual([RECIPIENTS, 0]);
 });
 
-test("old text leaves the files while the flushes of a campaign hang", async () => {
-  shrinkEarly();
-  const rig = await afterCampaign();
-  const { messages } = await rig.engine.append("ann", [{ text: "Old" }]);
-  await rig.engine.update("ann", messages[0]!.id, { text: "New" });
-  const [ann, recipient] = [await personOf(rig, "ann"), await personOf(rig, "shop:0")];
-  const held = rig.storage.hold(new RegExp(`^folder\\.write(?!.*${ann.existingKey.id})`));
-  Object.assign(recipient.partition.services.settings, { flushAfterMs: 1 });
-  await expect.poll(() => ann.files).toHaveLength(1);
-  expect(rig.engine.status().waitingPeople).toBe(RECIPIENTS);
-  held.release();
-  await expect.poll(() => rig.engine.status().waitingPeople).toBe(0);
+test("an abandoned message is closed before the flushes that are only due", async () => {
+  await using rig = await TestHistory.open({ flushAfterMs: NEVER_MS, interruptAfterMs: 50 });
+  const names = Array.from({ length: 200 }, (_, at) => `person${at}`);
+  await Promise.all(names.map((name) => rig.engine.append(name, [{ text: "Offer" }])));
+  const people = await Promise.all(names.map((name) => personOf(rig, name)));
+  const flushes = rig.hold(/^folder\.write/);
+  for (const person of people) person.needs = { ...person.needs!, timeMs: -2 * NEVER_MS };
+  await flushes.reached;
+  await rig.engine.append("ann", [{ text: "Hel", status: "open" }]);
+  const ann = await personOf(rig, "ann");
+  ann.tail.open.set(1, 0);
+  using ticks = vi.spyOn(Flusher.prototype, "tick");
+  await expect.poll(() => ticks.mock.calls.length).toBeGreaterThan(1);
+  let filedBefore = NaN;
+  using _flush = vi.spyOn(ann, "startFlush").mockImplementationOnce(() => {
+    filedBefore = people.filter(({ files }) => files.length > 0).length;
+    return Person.prototype.startFlush.call(ann);
+  });
+  flushes.release();
+  await expect.poll(() => filedBefore).toBeLessThan(names.length / 2);
+  expect(ann.tail.open.size).toBe(0);
 });
 
 test.each([
   { limit: RECIPIENTS - 1, isPostponed: true },
   { limit: RECIPIENTS, isPostponed: false },
 ])("after a crash, flushes wait for clients only above a limit ($limit people)", async ({ limit, isPostponed }) => {
-  shrinkEarly();
   const rig = await afterCampaign();
   using _people = vi.spyOn(RECONNECTION, "people", "get").mockReturnValue(limit);
   using _pause = vi.spyOn(RECONNECTION, "pauseMs", "get").mockReturnValue(NEVER_MS);
@@ -92,36 +102,4 @@ test.each([
   expect(tick.mock.contexts.every((flusher) => flusher === crashed)).toBe(isPostponed);
   await rig.engine.flush();
   expect(rig.engine.status().waitingPeople).toBe(0);
-});
-
-test("too many dormant people are flushed early", async () => {
-  shrinkEarly();
-  const rig = await afterCampaign();
-  const limit = vi.spyOn(DORMANCY, "people", "get").mockReturnValue(RECIPIENTS - 2);
-  onTestFinished(() => limit.mockRestore());
-  await expect.poll(() => rig.engine.status().waitingPeople).toBeLessThan(RECIPIENTS - 1);
-  expect(rig.engine.status().waitingPeople).toBeGreaterThan(0);
-});
-
-test("far too many dormant people hold back bulk messages to further people, and nothing else", async () => {
-  shrinkEarly();
-  const rig = await afterCampaign();
-  const held = rig.storage.hold(/^folder\.write/);
-  using _limit = vi.spyOn(DORMANCY, "people", "get").mockReturnValue(RECIPIENTS - 4);
-  const admitBulk = (name: string) => rig.engine.runner.admitBulk(rig.engine.pseudonymOf(name));
-  const admitted = admitBulk("shop:new");
-  expect(admitBulk("shop:0")).toBeUndefined();
-  await rig.engine.append("ann", [{ text: "Hello" }]);
-  expect(await Promise.race([admitted, Promise.resolve("held")])).toBe("held");
-  held.release();
-  await admitted;
-});
-
-test("nobody becomes dormant while an older hub could take the journal over", async () => {
-  shrinkEarly();
-  const rig = await TestDelivery.open();
-  vi.spyOn(rig.engine.hubs, "supports").mockImplementation((feature) => feature !== "dormantPeople");
-  await rig.sendMany(RECIPIENTS, (at) => ({ to: String(at), bulk: true }));
-  await rig.drained();
-  expect(rig.engine.status().cachedPeople).toBe(RECIPIENTS);
 });

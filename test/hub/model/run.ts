@@ -14,7 +14,6 @@ const PEOPLE = [GROUP, ...MEMBERS];
 const CONVERSATIONS = ["trip", "Trip", "'; --", "\ufeff😀"];
 const WORDS = ["", "plain", "a\0b", "😀", "\ufeff", "é\r\n", "<b>'\"\\", "122097329108006499"];
 /** The library cannot set `bulk`, but the history looks for it anywhere in a message. */
-const BULK = { metadata: { bulk: true } };
 
 export interface Profile {
   /** `many` fills several blocks of a file. `large` splits files and overflows the queues of followers. */
@@ -36,7 +35,6 @@ export class Run implements AsyncDisposable {
   #followers: ModelFollower[] = [];
   #flushes: Promise<unknown>[] = [];
   #counter = 0;
-  #others = 0;
 
   private constructor(rig: TestHistory, random: Prng, profile: Profile) {
     this.rig = rig;
@@ -76,8 +74,6 @@ export class Run implements AsyncDisposable {
       [0.7, "erase", (person) => this.erase(person)],
       [3, "flush", () => this.flush()],
       [6, "flush in the background", () => this.#flushInBackground()],
-      [4, "campaign", (person) => this.#campaign(person)],
-      [6, "evict", (person) => this.#evict(person)],
       [1.5, "small files", (person) => this.smallFiles(person, 8)],
       [15, "check", (person) => this.#check(person, random.pick(this.#checks))],
       [3, "follow", (person) => this.#follow(person)],
@@ -229,28 +225,6 @@ export class Run implements AsyncDisposable {
     await this.flush();
     this.rig.crash();
     await (this.#random.chance(0.5) ? this.#repeat(person) : this.append(person, 1));
-  }
-
-  /** Makes a member a mere recipient, and then dormant. */
-  async #campaign(given: string): Promise<void> {
-    const person = given === GROUP ? this.#random.pick(MEMBERS) : given;
-    if (this.#random.chance(0.8)) await this.flush();
-    await this.append(person, this.#random.between(1, 2), 0, BULK);
-    if (this.#random.chance(0.3)) await this.update(person);
-    await this.#evict(person);
-  }
-
-  /** Takes the only place for a loaded recipient in a person's partition. A follower would keep the person loaded. */
-  async #evict(person: string): Promise<void> {
-    for (const follower of this.#followers) if (follower.name === person) follower.disconnect();
-    const numberOf = (name: string) => this.rig.engine.hubs.partitionOf(this.rig.engine.pseudonymOf(name));
-    const other = await this.attempt(() => {
-      for (;;) {
-        const name = `other${(this.#others += 1)}`;
-        if (numberOf(name) === numberOf(person)) return Promise.resolve(name);
-      }
-    });
-    await this.attempt((engine) => engine.append(other, [{ id: "offer", text: "Offer", ...BULK }]));
   }
 
   async #repeat(person: string): Promise<void> {
