@@ -21,7 +21,7 @@ test("checkpoints, compactions, hashes, snapshots and expiries cause no stall th
     `--listen-client-urls=${url}`,
     `--listen-peer-urls=${await freeUrl()}`,
   ];
-  const probe = ["--import", join(import.meta.dirname, "../support/longest-step.ts")];
+  const probe = ["--import", join(import.meta.dirname, "../../tools/test/longest-step.ts")];
   await using member = Child.node([...probe, EXECUTABLE, "node", ...flags, `--max-txn-ops=${TXN_KEYS}`], { ipc: true });
   using client = new EtcdClient(url);
   const metric = async (name: string): Promise<number> =>

@@ -3,14 +3,14 @@ import { InvariantError } from "../../../common/assert.ts";
 import type { Logger } from "../../../common/observability/log.ts";
 import { isMoved } from "../../cluster/ownership.ts";
 import { STORAGE_CODES } from "../../history/internal.ts";
-import { BulkLane } from "../../load/bulk-lanes.ts";
+import { BulkThrottle } from "../../load/bulk-throttle.ts";
 import { personSlice, sizeOf } from "../../load/time-slices.ts";
 import type { Task } from "./backlog.ts";
 import type { Backlogs } from "./backlogs.ts";
 import type { SharedPace } from "./pace.ts";
 import { type Attempt, type Outcome, Queue, type Timing } from "./queue.ts";
 
-const BULK_TASKS = new BulkLane(16);
+const BULK_TASKS = new BulkThrottle(16);
 
 /** One kind of work. */
 export interface Worker {

@@ -2,14 +2,14 @@ import { op } from "../../../node/client/store/operations.ts";
 import type { Row } from "../../../node/client/store/row.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { type Claim, writeAsOwner } from "../../cluster/ownership.ts";
-import { BulkLane } from "../../load/bulk-lanes.ts";
+import { BulkThrottle } from "../../load/bulk-throttle.ts";
 
 /** A transaction with this many operations stays below the store's limit. */
 export const TXN_OPERATIONS = 400;
 export const PAGE_KEYS = 1000;
 
 const FEW_ROWS = 16;
-const LARGE_REQUESTS = new BulkLane(1);
+const LARGE_REQUESTS = new BulkThrottle(1);
 
 /**
  * Returns a promise if a request for this many rows must wait. All partitions save their rows at the same time, and an

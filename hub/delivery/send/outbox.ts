@@ -11,7 +11,7 @@ import {
   type Message,
   type Person,
 } from "../../history/internal.ts";
-import { BulkLane } from "../../load/bulk-lanes.ts";
+import { BulkThrottle } from "../../load/bulk-throttle.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import type { Context } from "../context.ts";
 import { type Destination, personAt } from "../accounts/address-resolver.ts";
@@ -30,7 +30,7 @@ const PARALLEL_PEOPLE = 64;
 /** A batch starts this many people at once. Each of the others waits in the lane of its stage. */
 const UNPACED_PEOPLE = 16;
 /** The later stages cost more for each person. */
-const BULK = { resolving: new BulkLane(128), checking: new BulkLane(48), writing: new BulkLane(16) };
+const BULK = { resolving: new BulkThrottle(128), checking: new BulkThrottle(48), writing: new BulkThrottle(16) };
 
 /** The requests of a batch that go to one person. */
 type Group = readonly [person: string, requests: readonly (Checked & Destination)[]];
@@ -168,11 +168,11 @@ export class Outbox {
 
   async #appendAll(groups: readonly Group[], options: SendOptions, isDryRun: boolean): Promise<Outcome[]> {
     const settled: Outcome[] = [];
-    const lane = isDryRun ? BULK.checking : BULK.writing;
+    const throttle = isDryRun ? BULK.checking : BULK.writing;
     const remaining = groups.entries();
     const work = async (): Promise<void> => {
       for (const [at, group] of remaining) {
-        if (at >= UNPACED_PEOPLE) await lane.wait();
+        if (at >= UNPACED_PEOPLE) await throttle.wait();
         [settled[at]] = await Promise.allSettled([this.#appendFor(group, options, isDryRun)]);
       }
     };

@@ -95,7 +95,7 @@ async function startHub(kind: TokenKind, cgroup: string | undefined): Promise<Hu
   const program = [
     process.execPath,
     "--import",
-    join(import.meta.dirname, "../../support/longest-step.ts"),
+    join(import.meta.dirname, "../../../tools/test/longest-step.ts"),
     EXECUTABLE,
   ];
   // Node.js sizes its heap by the limit that it finds at startup, so the process joins its group before that.

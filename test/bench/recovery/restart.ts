@@ -1,11 +1,11 @@
 import { parseArgs } from "node:util";
-import { EtcdClient } from "../chaos/etcd-client.ts";
-import { keyOf } from "./callers.ts";
-import { etcdBinary, positiveInteger } from "./command-line.ts";
-import { oneAtATime, settle } from "./isolation.ts";
-import { fill, MEMBERS, VALUE_BYTES } from "./measurement.ts";
-import { restart } from "./million-steps.ts";
-import { startConcord, startEtcd, type Subject } from "./subjects.ts";
+import { EtcdClient } from "../../chaos/etcd-client.ts";
+import { keyOf } from "../callers.ts";
+import { etcdBinary, positiveInteger } from "../command-line.ts";
+import { oneAtATime, settle } from "../isolation.ts";
+import { fill, MEMBERS, VALUE_BYTES } from "../measurement.ts";
+import { restart } from "../million-steps.ts";
+import { startConcord, startEtcd, type Subject } from "../subjects.ts";
 
 // Measures only the restart of `million`, in a fraction of its time, because it loads most keys in transactions. The
 // exit status is 1 unless Concord is faster than etcd.

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { setTimeout as delay } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { EtcdClient } from "../chaos/etcd-client.ts";
-import { etcdBinary, positiveInteger } from "./command-line.ts";
-import { medianOf, oneAtATime } from "./isolation.ts";
-import { MEMBERS } from "./measurement.ts";
-import { startConcord, startEtcd, type Subject } from "./subjects.ts";
+import { EtcdClient } from "../../chaos/etcd-client.ts";
+import { etcdBinary, positiveInteger } from "../command-line.ts";
+import { medianOf, oneAtATime } from "../isolation.ts";
+import { MEMBERS } from "../measurement.ts";
+import { startConcord, startEtcd, type Subject } from "../subjects.ts";
 
 // Measures how long writes pause when the leader of three members fails. Both systems have their default timeouts.
 

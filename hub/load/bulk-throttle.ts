@@ -11,11 +11,11 @@ const STARVED_ITERATIONS = 8;
 /** Fewer suffice after this time. One would not do, because a slow machine needs that long for the last step's work. */
 const STARVED_EARLY = { iterations: 3, ms: 50 } as const;
 
-const ACTIVE = new Set<BulkLane>();
+const ACTIVE = new Set<BulkThrottle>();
 let isPacing = false;
 
 /** One kind of bulk work. It limits how much starts together, and not how much is in progress. */
-export class BulkLane {
+export class BulkThrottle {
   readonly #perStep: number;
   readonly #waiting: (() => void)[] = [];
 
@@ -26,7 +26,7 @@ export class BulkLane {
   /** Resolves when one more piece of work may start. Callers continue in the order of their calls. */
   wait(): Promise<void> {
     ACTIVE.add(this);
-    if (!isPacing) BulkLane.#pace(0, performance.now());
+    if (!isPacing) BulkThrottle.#pace(0, performance.now());
     return new Promise((resume) => this.#waiting.push(resume));
   }
 
@@ -39,14 +39,14 @@ export class BulkLane {
       const isStarved =
         longIterations + 1 >= (nowMs - stepMs >= STARVED_EARLY.ms ? STARVED_EARLY.iterations : STARVED_ITERATIONS);
       if (nowMs - startMs > SHORT_ITERATION_MS && !isStarved) {
-        BulkLane.#pace(longIterations + 1, stepMs);
+        BulkThrottle.#pace(longIterations + 1, stepMs);
         return;
       }
-      for (const lane of ACTIVE) {
-        for (const resume of lane.#waiting.splice(0, lane.#perStep)) resume();
-        if (lane.#waiting.length === 0) ACTIVE.delete(lane);
+      for (const throttle of ACTIVE) {
+        for (const resume of throttle.#waiting.splice(0, throttle.#perStep)) resume();
+        if (throttle.#waiting.length === 0) ACTIVE.delete(throttle);
       }
-      BulkLane.#pace(0, nowMs);
+      BulkThrottle.#pace(0, nowMs);
     });
   }
 }
