@@ -12,7 +12,10 @@ const COMMANDS: Readonly<Record<string, Subcommands>> = {
     expensive: ["bench/expensive.ts", "the effect of expensive requests on other clients"],
     million: ["bench/million.ts", "a million keys"],
     restart: ["bench/recovery/restart.ts", "the restart of all members with a million keys, compared with etcd"],
-    outage: ["bench/recovery/outage.ts", "the pause in writes when the leader crashes, hangs or shuts down, compared with etcd"],
+    outage: [
+      "bench/recovery/outage.ts",
+      "the pause in writes when the leader crashes, hangs or shuts down, compared with etcd",
+    ],
     start: ["bench/start.ts", "start and stop times"],
     data: ["bench/data.ts", "queries and indexes"],
     shipping: ["bench/shipping.ts", "continuous backup"],

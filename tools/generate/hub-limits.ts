@@ -28,7 +28,7 @@ import { QUEUE_BYTES as PERSON_QUEUE_BYTES } from "../../hub/history/follow/foll
 import { LIMITS } from "../../hub/history/model/limits.ts";
 import { DECOMPRESSED_BYTES_MAX } from "../../hub/history/parquet/compression.ts";
 import { DEFAULT_LIMIT } from "../../hub/history/partition/pages.ts";
-import { limitsFor, PRESSURE } from "../../hub/history/model/flush-rules.ts";
+import { limitsFor, PRESSURE } from "../../hub/load/flush-rules.ts";
 import { ATTRIBUTES_BYTES } from "../../hub/history/people/directory.ts";
 import { ALL_LIMITS } from "../../hub/history/sql/joint.ts";
 import { DEFAULT_LIMITS as SQL_LIMITS } from "../../hub/history/sql/runner.ts";

@@ -17,7 +17,7 @@ import {
   PRESSURE,
   RETRY_MS,
   type Unflushed,
-} from "../model/flush-rules.ts";
+} from "../../load/flush-rules.ts";
 import type { Person } from "../partition/person.ts";
 import { rowAt } from "../partition/reads.ts";
 import { commitPatch } from "../partition/writes.ts";

@@ -18,7 +18,7 @@ import { probeWrites } from "../../load/space.ts";
 import type { AnyFeedItem, JournalListener } from "./listeners.ts";
 import { UnconfirmedMerges } from "./unconfirmed-merges.ts";
 import { ignore, Mutex } from "../../../common/concurrency.ts";
-import { journalPressure, type Limits, limitsFor, peoplePressure } from "../model/flush-rules.ts";
+import { journalPressure, type Limits, limitsFor, peoplePressure } from "../../load/flush-rules.ts";
 import { PeopleInMemory } from "./people-in-memory.ts";
 import { type OldestJournalEntry, Person } from "./person.ts";
 import { feedPositionOf, holdForFeed, partitionName, putStart, startOf } from "./positions.ts";

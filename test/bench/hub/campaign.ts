@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Message } from "../../../hub/history/model/schema.ts";
 import { HubProcess, type ProcessOptions } from "../../hub/chaos/deployment/hub-process.ts";
+import { EXECUTABLE } from "../../support/child.ts";
 import { sum } from "../../support/quantile.ts";
 import { cpuSecondsOf, peakBytesOf } from "../system.ts";
 import { PROCESSOR_TIME } from "./channels.ts";
@@ -199,9 +200,19 @@ export async function campaigns(
   return { "active people": active, "new people": first, "known people": second };
 }
 
-/** Kills the hub in the middle of a campaign, and again when the most changes wait in the journal. */
-export async function killedCampaign(dataDir: string, options: ProcessOptions, people: number): Promise<Figures> {
+/**
+ * Kills the hub in the middle of a campaign, and again when the most changes wait in the journal.
+ *
+ * @param isUpgraded - this checkout takes over after the first kill, whichever command the options name
+ */
+export async function killedCampaign(
+  dataDir: string,
+  options: ProcessOptions,
+  people: number,
+  isUpgraded = false,
+): Promise<Figures> {
   await using hub = await HubProcess.open(dataDir, [], options);
+  if (isUpgraded) hub.command = EXECUTABLE;
   using sends = await Sends.open(hub);
   const killHalfway = () => arrived(sends.arrivals, people / 2).then(() => sends.kill());
   const [halfway] = await Promise.all([killHalfway(), sends.campaign("spring", people, "offer")]);

@@ -24,7 +24,7 @@ import { followers, post } from "./server.ts";
 import { type Figures, SUBJECTS, type SubjectName, type Table } from "./subjects.ts";
 
 // npm run bench -- hub [--quick] [--dir=DIRECTORY] [--corpus=FILE] [--steady-seconds=SECONDS] [--people=N]
-//   [--rounds=N] [--systems=REGEXP] [--release=VERSION] [--cgroup=DIRECTORY] [SECTION...]
+//   [--rounds=N] [--systems=REGEXP] [--release=VERSION [--upgrade]] [--cgroup=DIRECTORY] [SECTION...]
 // ../README.md describes the method. This runs on Linux only, because it reads /proc.
 
 const { values: options, positionals } = parseArgs({
@@ -38,6 +38,8 @@ const { values: options, positionals } = parseArgs({
     people: { type: "string" },
     /** Runs the campaigns against a release, such as 0.4.0, instead of this checkout. */
     release: { type: "string" },
+    /** With `--release`, `campaign-kill` restarts the hub with this checkout. */
+    upgrade: { type: "boolean", default: false },
     /** Runs the campaigns' hub in a new memory cgroup of 512 MiB below this one. */
     cgroup: { type: "string" },
     /** How often each column of a comparison is measured. The table has the medians, and the range of each rate. */
@@ -185,7 +187,9 @@ const SECTIONS: Record<string, Section> = {
       others.map((other) => ["CPU time vs. active people", other[PROCESSOR_TIME], 10, active[PROCESSOR_TIME]]),
   },
   "campaign-kill": {
-    measure: async () => ({ hub: await withCampaignHub((directory, hub) => killedCampaign(directory, hub, PEOPLE)) }),
+    measure: async () => ({
+      hub: await withCampaignHub((directory, hub) => killedCampaign(directory, hub, PEOPLE, options.upgrade)),
+    }),
     checks: () => [],
   },
   "sql-all": {

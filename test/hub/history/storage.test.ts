@@ -10,7 +10,7 @@ import { History } from "../../../hub/history/index.ts";
 import { openIdentity } from "../../../hub/history/keys/identity.ts";
 import { openFolder } from "../../../hub/history/moving/copy.ts";
 import { openEngine } from "../../../hub/history/open.ts";
-import { limitsFor, PRESSURE } from "../../../hub/history/model/flush-rules.ts";
+import { limitsFor, PRESSURE } from "../../../hub/load/flush-rules.ts";
 import { MEMORY_BYTES } from "../../../hub/load/memory.ts";
 import type { OpenOptions } from "../../../hub/history/model/options.ts";
 import { locationError } from "../../../common/objects/location.ts";
