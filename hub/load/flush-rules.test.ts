@@ -13,11 +13,12 @@ const MIB = 2 ** 20;
 const MINUTE_MS = 60_000;
 
 test.each([
-  [512, false, 16_000, 32],
-  [2048, false, 52_428, 128],
+  [256, false, 3000, 16],
+  [512, false, 3072, 32],
+  [2048, false, 52_224, 128],
   [3072, false, 75_000, 192],
   [65_536, false, 75_000, 192],
-  [512, true, 16_000, 32],
+  [512, true, 3072, 32],
   [65_536, true, 16_000, 128],
 ])("with %i MiB and an older hub: %s, the limits are %i people and %i MiB", (memory, hasOlderHub, people, journal) => {
   expect(limitsFor(memory * MIB, hasOlderHub)).toMatchObject({ people, journalBytes: journal * MIB });
@@ -37,8 +38,14 @@ test.each([
   expect(journalPressure({ bytes: 0, recoveredBytes: 0, shareOfSpace: 0, ...use }, LIMITS, partitions)).toBe(pressure);
 });
 
-test("each partition has an equal share of the people", () => {
-  expect([peoplePressure(50, LIMITS, 1), peoplePressure(50, LIMITS, 4)]).toEqual([0.5, 2]);
+test.each([
+  [25_000, 50_000, 1, 0.5],
+  [25_000, 50_000, 4, 2],
+  [3000, 3000, 1, 1],
+  [20_000, 3000, 1, 1.5],
+  [32_000, 3000, 1, 2],
+])("%i people, with a limit of %i and %i partitions, cause a pressure of %d", (count, people, partitions, pressure) => {
+  expect(peoplePressure(count, { ...LIMITS, people }, partitions)).toBe(pressure);
 });
 
 test.each([

@@ -23,13 +23,21 @@ export interface Limits {
   readonly recoveredBytes: number;
 }
 
+/** A small hub needs nearly all of `otherBytes` for everything else. Each waiting person then gets `bytes`. */
+const PEOPLE = { min: 3000, max: 75_000, otherBytes: 416 * MIB, bytes: 32 * 1024 } as const;
+/** The limit of every hub before 0.5.0. In a hub with a lower limit, only bulk writes wait before this one. */
+const USUAL_PEOPLE = 16_000;
+
 /**
  * Returns the limits of a hub with this much memory. The maximums bound what a restart must read.
  *
  * @param hasOlderHub - a hub before 0.5.0 may take over, and would hold back writes until it is within its own limits
  */
 export const limitsFor = (memoryBytes: number, hasOlderHub = false): Limits => ({
-  people: Math.min(hasOlderHub ? 16_000 : 75_000, Math.max(16_000, Math.floor(memoryBytes / (40 * 1024)))),
+  people: Math.min(
+    hasOlderHub ? USUAL_PEOPLE : PEOPLE.max,
+    Math.max(PEOPLE.min, Math.floor((memoryBytes - PEOPLE.otherBytes) / PEOPLE.bytes)),
+  ),
   journalBytes: Math.min((hasOlderHub ? 128 : 192) * MIB, memoryBytes / 16),
   recoveredBytes: Math.min(256 * MIB, memoryBytes / 8),
 });
@@ -49,8 +57,10 @@ export function journalPressure(use: JournalUse, limits: Limits, partitions: num
   return Math.max(bytes / limits.journalBytes, use.shareOfSpace) * partitions;
 }
 
-export const peoplePressure = (unflushedPeople: number, limits: Limits, partitions: number): number =>
-  (unflushedPeople / limits.people) * partitions;
+export function peoplePressure(unflushedPeople: number, limits: Limits, partitions: number): number {
+  const people = unflushedPeople * partitions;
+  return Math.max(Math.min(people / limits.people, PRESSURE.throttle), people / Math.max(limits.people, USUAL_PEOPLE));
+}
 
 /** A person with this many changes is flushed, so that their tail stays small. */
 const CHANGES_MAX = 1000;
