@@ -13,10 +13,10 @@ const MIB = 2 ** 20;
 const MINUTE_MS = 60_000;
 
 test.each([
-  [256, false, 3000, 16],
+  [256, false, 3072, 16],
   [512, false, 3072, 32],
-  [2048, false, 52_224, 128],
-  [3072, false, 75_000, 192],
+  [2048, false, 26_112, 128],
+  [3072, false, 42_496, 192],
   [65_536, false, 75_000, 192],
   [512, true, 3072, 32],
   [65_536, true, 16_000, 128],
@@ -39,14 +39,17 @@ test.each([
 });
 
 test.each([
-  [25_000, 50_000, 1, 0.5],
-  [25_000, 50_000, 4, 2],
-  [3000, 3000, 1, 1],
-  [20_000, 3000, 1, 1.5],
-  [32_000, 3000, 1, 2],
-])("%i people, with a limit of %i and %i partitions, cause a pressure of %d", (count, people, partitions, pressure) => {
-  expect(peoplePressure(count, { ...LIMITS, people }, partitions)).toBe(pressure);
-});
+  [25_000, 50_000, 1, false, 0.5],
+  [25_000, 50_000, 4, false, 2],
+  [25_000, 50_000, 4, true, 2],
+  [8000, 4000, 1, false, 2],
+  [8000, 4000, 1, true, 0.5],
+])(
+  "%i people, a limit of %i, %i partitions, and for a rejection: %s",
+  (count, people, partitions, mayReject, pressure) => {
+    expect(peoplePressure(count, { ...LIMITS, people }, partitions, mayReject)).toBe(pressure);
+  },
+);
 
 test.each([
   [999, false, false],

@@ -23,9 +23,12 @@ export interface Limits {
   readonly recoveredBytes: number;
 }
 
-/** A small hub needs nearly all of `otherBytes` for everything else. Each waiting person then gets `bytes`. */
-const PEOPLE = { min: 3000, max: 75_000, otherBytes: 416 * MIB, bytes: 32 * 1024 } as const;
-/** The limit of every hub before 0.5.0. In a hub with a lower limit, only bulk writes wait before this one. */
+/**
+ * A hub needs `otherBytes` for everything else, and may let one person wait for each further `bytes`. That leaves room
+ * for the higher pressures and for garbage, in a heap that V8 limits to half of the memory.
+ */
+const PEOPLE = { min: 3072, max: 75_000, otherBytes: 416 * MIB, bytes: 64 * 1024 } as const;
+/** The limit of every hub before 0.5.0, whatever its memory. */
 const USUAL_PEOPLE = 16_000;
 
 /**
@@ -57,10 +60,9 @@ export function journalPressure(use: JournalUse, limits: Limits, partitions: num
   return Math.max(bytes / limits.journalBytes, use.shareOfSpace) * partitions;
 }
 
-export function peoplePressure(unflushedPeople: number, limits: Limits, partitions: number): number {
-  const people = unflushedPeople * partitions;
-  return Math.max(Math.min(people / limits.people, PRESSURE.throttle), people / Math.max(limits.people, USUAL_PEOPLE));
-}
+/** @param mayReject - the pressure decides on a rejection, for which a small hub keeps the usual limit */
+export const peoplePressure = (people: number, limits: Limits, partitions: number, mayReject = false): number =>
+  (people * partitions) / (mayReject ? Math.max(limits.people, USUAL_PEOPLE) : limits.people);
 
 /** A person with this many changes is flushed, so that their tail stays small. */
 const CHANGES_MAX = 1000;

@@ -95,7 +95,7 @@ export class Flusher implements FlushControl {
       const cause = oldest && flushes.failures.get(oldest.pseudonym);
       const person = pseudonym === undefined ? undefined : partition.peek(pseudonym);
       const decision = admission({
-        pressure: partition.pressureFor(pseudonym),
+        pressure: partition.pressureFor(pseudonym, cause !== undefined && !isBulk),
         isBulk,
         isBusy: person !== undefined && bytesOf(person, BUSY_BYTES) >= BUSY_BYTES,
         isFlushFailing: cause !== undefined,

@@ -165,16 +165,17 @@ export class Partition {
 
   /** See `PRESSURE`. */
   get pressure(): number {
-    return Math.max(this.#peoplePressure, this.journalPressure);
+    return Math.max(this.#peoplePressure(), this.journalPressure);
   }
 
   /** The people whose flushes lower the pressure, oldest first. */
   get pressing(): ReadonlySet<Person> {
-    return this.#peoplePressure < this.pressure ? this.retaining : this.#people.unflushed;
+    return this.#peoplePressure() < this.pressure ? this.retaining : this.#people.unflushed;
   }
 
-  get #peoplePressure(): number {
-    return peoplePressure(this.#people.unflushed.size, this.#limits, this.services.hubs.ownership.claims.size);
+  #peoplePressure(mayReject = false): number {
+    const { size } = this.services.hubs.ownership.claims;
+    return peoplePressure(this.#people.unflushed.size, this.#limits, size, mayReject);
   }
 
   /** The part of the pressure that comes from the size of the journal. */
@@ -192,9 +193,10 @@ export class Partition {
   }
 
   /** Returns the pressure that a write would add to. A person who waits for a flush already adds only to the journal. */
-  pressureFor(pseudonym: string | undefined): number {
+  pressureFor(pseudonym: string | undefined, mayReject = false): number {
     const state = pseudonym === undefined ? undefined : this.#people.peek(pseudonym)?.state;
-    return state === undefined || state === "flushed" ? this.pressure : this.journalPressure;
+    if (state !== undefined && state !== "flushed") return this.journalPressure;
+    return mayReject ? Math.max(this.#peoplePressure(true), this.journalPressure) : this.pressure;
   }
 
   checkRunning(): void {
