@@ -73,13 +73,16 @@ export interface Hello {
   readonly bootstrapListHash: Uint8Array;
 }
 
-/** The response to a probe. The fields match those of the transport's `ProbeResponse`. */
-export interface ProbeReply {
+/** Response to a probe, which identifies the process at an address. */
+export interface ProbeResponse {
+  /** `refused` means a token, member list or certificate mismatch; `reason` says which. */
   readonly state: "empty" | "member" | "refused";
   readonly memberId: MemberId;
   readonly memberName: string;
   readonly clusterId: string;
+  /** The ID that the member gave up because its log was damaged or rolled back, until it votes again; or empty. */
   readonly formerId: MemberId;
+  /** The members of the responder's cluster, and whether each has ever joined. */
   readonly members: readonly { readonly id: MemberId; readonly name: string; readonly joined: boolean }[];
   readonly reason: string;
 }
@@ -97,7 +100,7 @@ export type HelloResponse =
   | { readonly type: "refused"; readonly reason: string }
   /** `member` was removed from `clusterId`. Both are echoed so that the response cannot apply to another member. */
   | { readonly type: "removed"; readonly clusterId: string; readonly member: MemberId }
-  | { readonly type: "probed"; readonly reply: ProbeReply }
+  | { readonly type: "probed"; readonly reply: ProbeResponse }
   | { readonly type: "met"; readonly card: Card };
 
 const KINDS = ["session", "probe", "meeting"] as const;
@@ -195,7 +198,7 @@ function readResponse(reader: ByteReader): HelloResponse {
   }
 }
 
-function writeReply(writer: ByteWriter, reply: ProbeReply): void {
+function writeReply(writer: ByteWriter, reply: ProbeResponse): void {
   writer.u8(STATES.indexOf(reply.state));
   writeMember(writer, { id: reply.memberId, name: reply.memberName });
   writer.id(reply.clusterId).id(reply.formerId);
@@ -208,7 +211,7 @@ function writeReply(writer: ByteWriter, reply: ProbeReply): void {
   writer.string(truncateReason(reply.reason));
 }
 
-function readReply(reader: ByteReader): ProbeReply {
+function readReply(reader: ByteReader): ProbeResponse {
   const state = readOne(reader, STATES, "probed member state");
   const { id: memberId, name: memberName } = readMember(reader);
   const clusterId = reader.id();

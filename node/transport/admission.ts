@@ -9,7 +9,7 @@ import {
   type Hello,
   type HelloResponse,
   type MemberName,
-  type ProbeReply,
+  type ProbeResponse,
   PROTOCOL_VERSION,
   PROTOCOL_VERSION_MIN,
 } from "../codec/handshake.ts";
@@ -154,7 +154,7 @@ function replyToProbe(
   handler: TransportHandler,
   requested: Hello,
   foreign: string | undefined,
-): ProbeReply {
+): ProbeResponse {
   const reason = foreign ?? rejectProbe(identity, requested);
   const { memberId, memberName, clusterId, formerId = "" } = identity;
   const self = { memberId, memberName, clusterId, formerId };

@@ -1,5 +1,8 @@
 import type { Card } from "../codec/card.ts";
+import type { ProbeResponse } from "../codec/handshake.ts";
 import type { MemberId } from "../raft/types.ts";
+
+export type { ProbeResponse };
 
 /** A peer as the transport sees it. URLs are dialled in turn and resolved again on each dial. */
 export interface Peer {
@@ -31,20 +34,6 @@ export interface TransportIdentity {
   readonly isStarting?: boolean;
   /** Lowest peer protocol version that can run this cluster's machine version. @default the oldest one */
   readonly minimumVersion?: number;
-}
-
-/** Response to a probe, which identifies the process at an address. */
-export interface ProbeResponse {
-  /** `refused` means a token, member list or certificate mismatch; `reason` says which. */
-  readonly state: "empty" | "member" | "refused";
-  readonly memberId: MemberId;
-  readonly memberName: string;
-  readonly clusterId: string;
-  /** The ID that the member gave up because its log was damaged or rolled back, until it votes again; or empty. */
-  readonly formerId: MemberId;
-  /** The members of the responder's cluster, and whether each has ever joined. */
-  readonly members: readonly { readonly id: MemberId; readonly name: string; readonly joined: boolean }[];
-  readonly reason: string;
 }
 
 /** The outcome of an exchange of cards. A `reason` completes the sentence "The process at this URL …". */

@@ -6,9 +6,22 @@ import { deleting, existing, NOT_FOUND } from "../../../service/access/changes.t
 import type { AccessOptions } from "../../../service/access/service.ts";
 import { type Endpoint, endpoint, json, PROBLEMS_OF_CLUSTER } from "../endpoint.ts";
 import type { Exchange } from "../exchange.ts";
-import { changed, checkConditions, NAME_PARAMETER, nameOf, PROBLEMS_OF_CHANGES, sendObject } from "./objects.ts";
+import {
+  changed,
+  checkConditions,
+  NAME_PARAMETER,
+  nameOf,
+  PAGE_QUERY,
+  pageOf,
+  PROBLEMS_OF_CHANGES,
+  sendObject,
+} from "./objects.ts";
 
-interface Definition<Kind extends "user" | "role" | "tenant" | "issuer"> {
+type NamedKind = "user" | "role" | "tenant" | "issuer";
+
+const titleOf = (kind: NamedKind): string => kind.charAt(0).toUpperCase() + kind.slice(1);
+
+interface Definition<Kind extends NamedKind> {
   readonly kind: Kind;
   readonly schema: TSchema;
   readonly info: (object: StoredOf<Kind>, access: AccessView, exchange: Exchange) => { readonly epoch: number };
@@ -22,18 +35,17 @@ interface Definition<Kind extends "user" | "role" | "tenant" | "issuer"> {
 }
 
 /** Defines the endpoints that read and delete an object by its name. */
-export function objectEndpoints<Kind extends "user" | "role" | "tenant" | "issuer">({
+export function objectEndpoints<Kind extends NamedKind>({
   kind,
   schema,
   info,
   get,
   remove: { summary, problems = [], change = deleting },
 }: Definition<Kind>): { get: Endpoint; remove: Endpoint } {
-  const title = kind.charAt(0).toUpperCase() + kind.slice(1);
   const at = { path: `/admin/v1/${kind}s/{name}` as "/{name}", parameters: { name: NAME_PARAMETER } };
   return {
     get: endpoint({
-      id: `get${title}`,
+      id: `get${titleOf(kind)}`,
       method: "GET",
       ...at,
       summary: get.summary,
@@ -46,7 +58,7 @@ export function objectEndpoints<Kind extends "user" | "role" | "tenant" | "issue
       },
     }),
     remove: endpoint({
-      id: `delete${title}`,
+      id: `delete${titleOf(kind)}`,
       method: "DELETE",
       ...at,
       summary,
@@ -64,3 +76,24 @@ export function objectEndpoints<Kind extends "user" | "role" | "tenant" | "issue
     }),
   };
 }
+
+/** Defines the endpoint that lists the objects of a kind in pages. */
+export const listEndpoint = <Kind extends NamedKind>(
+  kind: Kind,
+  summary: string,
+  schema: TSchema,
+  info: Definition<Kind>["info"],
+): Endpoint =>
+  endpoint({
+    id: `list${titleOf(kind)}s`,
+    method: "GET",
+    path: `/admin/v1/${kind}s` as "/",
+    summary,
+    query: PAGE_QUERY,
+    responses: [json(`A page of ${kind}s`, schema)],
+    problems: PROBLEMS_OF_CLUSTER,
+    async handle(exchange, { query }) {
+      const read = (access: AccessView) => pageOf(access.all(kind), query, (each) => info(each, access, exchange));
+      exchange.send(await exchange.services.access.read(exchange.principal(), read));
+    },
+  });

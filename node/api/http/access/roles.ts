@@ -12,36 +12,22 @@ import {
 } from "../../../machine/access/objects.ts";
 import { ALL_KEYS } from "../../../machine/access/permissions.ts";
 import { putting } from "../../../service/access/changes.ts";
-import { type Endpoint, endpoint, json, jsonBody, PROBLEMS_OF_CLUSTER } from "../endpoint.ts";
+import { type Endpoint, endpoint, json, jsonBody } from "../endpoint.ts";
 import { bytesOf, NO_BYTES } from "../row.ts";
-import { objectEndpoints } from "./object-endpoints.ts";
+import { listEndpoint, objectEndpoints } from "./object-endpoints.ts";
 import {
   asStored,
   changed,
   checkConditions,
   NAME_PARAMETER,
   nameOf,
-  PAGE_QUERY,
-  pageOf,
   PROBLEMS_OF_CHANGES,
   sendObject,
 } from "./objects.ts";
 
 const AT_NAME = { path: "/admin/v1/roles/{name}", parameters: { name: NAME_PARAMETER } } as const;
 
-const list = endpoint({
-  id: "listRoles",
-  method: "GET",
-  path: "/admin/v1/roles",
-  summary: "Lists roles by name",
-  query: PAGE_QUERY,
-  responses: [json("A page of roles", RolePage)],
-  problems: PROBLEMS_OF_CLUSTER,
-  async handle(exchange, { query }) {
-    const roles = await exchange.services.access.read(exchange.principal(), (access) => access.all("role"));
-    exchange.send(pageOf(roles, query, roleInfo));
-  },
-});
+const list = listEndpoint("role", "Lists roles by name", RolePage, roleInfo);
 
 const { get, remove } = objectEndpoints({
   kind: "role",

@@ -3,42 +3,26 @@ import type { StoredOf, Tenant } from "../../../machine/access/objects.ts";
 import type { AccessView } from "../../../machine/access/table.ts";
 import { tenantOfName } from "../../../machine/access/tenants.ts";
 import { deleting, putting, withHistoryLimit } from "../../../service/access/changes.ts";
-import { type Endpoint, endpoint, json, jsonBody, PROBLEMS_OF_CLUSTER } from "../endpoint.ts";
-import { objectEndpoints } from "./object-endpoints.ts";
+import { type Endpoint, endpoint, json, jsonBody } from "../endpoint.ts";
+import { listEndpoint, objectEndpoints } from "./object-endpoints.ts";
 import {
   asStored,
   changed,
   checkConditions,
   NAME_PARAMETER,
   nameOf,
-  PAGE_QUERY,
-  pageOf,
   PROBLEMS_OF_CHANGES,
   sendObject,
 } from "./objects.ts";
 
 const AT_NAME = { path: "/admin/v1/tenants/{name}", parameters: { name: NAME_PARAMETER } } as const;
 
-const list = endpoint({
-  id: "listTenants",
-  method: "GET",
-  path: "/admin/v1/tenants",
-  summary: "Lists tenants by name, with their usage",
-  query: PAGE_QUERY,
-  responses: [json("A page of tenants", TenantPage)],
-  problems: PROBLEMS_OF_CLUSTER,
-  async handle(exchange, { query }) {
-    const page = await exchange.services.access.read(exchange.principal(), (access) =>
-      pageOf(access.all("tenant"), query, (tenant) => tenantInfo(access, tenant)),
-    );
-    exchange.send(page);
-  },
-});
+const list = listEndpoint("tenant", "Lists tenants by name, with their usage", TenantPage, tenantInfo);
 
 const { get, remove } = objectEndpoints({
   kind: "tenant",
   schema: TenantInfo,
-  info: (tenant, access) => tenantInfo(access, tenant),
+  info: tenantInfo,
   get: {
     summary: "Returns a tenant and its usage; any user can read its own tenant",
     options: (name) => ({ isOwn: (self) => self !== undefined && tenantOfName(self.name) === name }),
@@ -73,13 +57,13 @@ const put = endpoint({
       };
     });
     // The keys of a new tenant are counted when the change is applied.
-    sendObject(exchange, tenantInfo(exchange.services.authorizer.access, stored));
+    sendObject(exchange, tenantInfo(stored, exchange.services.authorizer.access));
   },
 });
 
 export const TENANT_ENDPOINTS: readonly Endpoint[] = [list, get, put, remove];
 
-function tenantInfo(access: AccessView, { name, prefix, limits, epoch }: StoredOf<"tenant">): TenantInfo {
+function tenantInfo({ name, prefix, limits, epoch }: StoredOf<"tenant">, access: AccessView): TenantInfo {
   const history = access.historyOf(name);
   return {
     name,

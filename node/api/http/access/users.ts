@@ -2,35 +2,21 @@ import { UserInfo, UserPage, UserRequest } from "../../../contract/access.ts";
 import type { StoredOf } from "../../../machine/access/objects.ts";
 import { existing, loggedOut, newUser, putting } from "../../../service/access/changes.ts";
 import type { AccessOptions } from "../../../service/access/service.ts";
-import { type Endpoint, endpoint, json, PROBLEMS_OF_CLUSTER, secretBody } from "../endpoint.ts";
-import { objectEndpoints } from "./object-endpoints.ts";
+import { type Endpoint, endpoint, json, secretBody } from "../endpoint.ts";
+import { listEndpoint, objectEndpoints } from "./object-endpoints.ts";
 import {
   asStored,
   changed,
   checkConditions,
   NAME_PARAMETER,
   nameOf,
-  PAGE_QUERY,
-  pageOf,
   PROBLEMS_OF_CHANGES,
   sendObject,
 } from "./objects.ts";
 
 const AT_NAME = { path: "/admin/v1/users/{name}", parameters: { name: NAME_PARAMETER } } as const;
 
-const list = endpoint({
-  id: "listUsers",
-  method: "GET",
-  path: "/admin/v1/users",
-  summary: "Lists users by name",
-  query: PAGE_QUERY,
-  responses: [json("A page of users", UserPage)],
-  problems: PROBLEMS_OF_CLUSTER,
-  async handle(exchange, { query }) {
-    const users = await exchange.services.access.read(exchange.principal(), (access) => access.all("user"));
-    exchange.send(pageOf(users, query, userInfo));
-  },
-});
+const list = listEndpoint("user", "Lists users by name", UserPage, userInfo);
 
 const { get, remove } = objectEndpoints({
   kind: "user",
