@@ -78,7 +78,10 @@ test("the changes include commits, edits, new files and both names of a moved fi
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), text);
   };
-  const commit = () => git("add", "--all") && git("commit", "--message=Change");
+  const commit = (): void => {
+    git("add", "--all");
+    git("commit", "--message=Change");
+  };
   expect(changedFiles(root, "main")).toBeUndefined();
 
   git("init", "--initial-branch=main");
