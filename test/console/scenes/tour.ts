@@ -11,7 +11,11 @@ interface Look {
 
 const WIDE = { width: 1440, height: 900 };
 const NARROW = { width: 390, height: 844 };
-const FLAGS = ["--console-label=production", "--console-links=Grafana=https://grafana.example.org"];
+const FLAGS = [
+  "--auto-compaction-retention=1h",
+  "--console-label=production",
+  "--console-links=Grafana=https://grafana.example.org",
+];
 
 /** Loads the scene of every file in this folder that exports one. */
 export async function allScenes(): Promise<Scene[]> {
