@@ -5,7 +5,7 @@ import type { Scope } from "./registry/registry.ts";
 import { OTHER_HUBS_MS } from "./times.ts";
 import type { EndpointHealth } from "./webhooks/endpoints.ts";
 
-/** What other parts of the delivery know about an account or an endpoint. */
+/** The facts about an account or an endpoint that other parts of the delivery have. */
 interface Sources {
   accountProblem(name: string): string | undefined;
   endpointProblem(name: string): string | undefined;

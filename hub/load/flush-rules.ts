@@ -15,7 +15,7 @@ export const PRESSURE = {
   stop: 8,
 } as const;
 
-/** What all partitions of a hub together may hold at a pressure of 1. */
+/** The amounts at which all partitions of a hub together have a pressure of 1. */
 export interface Limits {
   readonly people: number;
   readonly journalBytes: number;
@@ -78,7 +78,7 @@ export const RETRY_MS = 1000;
 export const isDueAfterWrite = (changes: number, isAlone: boolean): boolean =>
   changes >= (isAlone ? LONE_WRITER.changes : CHANGES_MAX);
 
-/** What the journal holds for one person. */
+/** The facts about one person's records in the journal. */
 export interface Unflushed {
   /** The time since the oldest record that is still needed. */
   readonly ageMs: number;

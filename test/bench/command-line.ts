@@ -30,13 +30,13 @@ export function etcdBinary(given: string | undefined): string | undefined {
  * Returns the label of a figure. `FAILED` means a fault or a regression, and sets the exit status to 1. `MISSED` only
  * marks a target that the product has yet to reach.
  */
-export function verdict(passes: boolean, meetsTarget = true): "ok" | "MISSED" | "FAILED" {
+export function statusLabel(passes: boolean, meetsTarget = true): "ok" | "MISSED" | "FAILED" {
   if (passes) return meetsTarget ? "ok" : "MISSED";
   process.exitCode = 1;
   return "FAILED";
 }
 
-/** Prints a figure, with its `verdict` if it is checked. */
+/** Prints a figure, with its `statusLabel` if it is checked. */
 export function report(what: string, text: string, passes?: boolean, meetsTarget?: boolean): void {
-  console.log(`${(passes === undefined ? "" : verdict(passes, meetsTarget)).padEnd(8)}${what}: ${text}`);
+  console.log(`${(passes === undefined ? "" : statusLabel(passes, meetsTarget)).padEnd(8)}${what}: ${text}`);
 }

@@ -33,7 +33,7 @@ for (const [name, measured] of ratios) {
   process.exitCode = 1;
 }
 
-/** Returns whether more than half of all pairs are on one side of the limit, so that no other can change the verdict. */
+/** Returns whether more than half of all pairs are on one side of the limit, so that no other can change the result. */
 function isDecided(measured: readonly number[]): boolean {
   const slower = measured.filter((ratio) => ratio >= RATIO_MAX).length;
   return Math.max(slower, measured.length - slower) > PAIRS / 2;

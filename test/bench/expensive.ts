@@ -9,7 +9,7 @@ import { ProcessCluster } from "../chaos/cluster.ts";
 import { type Api, APIS, joined, list, nested, post, type Result } from "../support/expensive-requests.ts";
 import { sender, sendGrpc, times, txn, withCompares, withWrite } from "../support/expensive-requests.ts";
 import { get, put } from "../support/session-tester.ts";
-import { verdict } from "./command-line.ts";
+import { statusLabel } from "./command-line.ts";
 import { cpuSecondsOf, peakBytesOf } from "./system.ts";
 
 /**
@@ -209,7 +209,7 @@ async function measure(cluster: ProcessCluster, api: Api, name: string): Promise
   const after = await etcd(url, "maintenance/status");
   const elections = Number(after.header.raft_term) - Number(before.header.raft_term);
   const waitCpuMsMax = name === MOST_PUTS ? MOST_PUTS_WAIT_CPU_MS_MAX : WAIT_CPU_MS_MAX;
-  const label = verdict(waitCpuMs <= waitCpuMsMax && peak <= MEMORY_BYTES && elections === 0);
+  const label = statusLabel(waitCpuMs <= waitCpuMsMax && peak <= MEMORY_BYTES && elections === 0);
   const waits = `${waitMs.toFixed(0).padStart(4)} ms (${waitCpuMs.toFixed(0).padStart(4)} of CPU)`;
   const figures = `${waits} ${(peak / 2 ** 20).toFixed(0).padStart(4)} MiB  ${elections} elections`;
   const outcome = result.outcome === "ok" ? `ok, ${(result.bytes / 1e6).toFixed(0)} MB` : result.outcome.slice(0, 70);

@@ -7,7 +7,7 @@ import { parseArgs } from "node:util";
 import { EtcdClient } from "../chaos/etcd-client.ts";
 import { Child } from "../support/child.ts";
 import { quantile, sum } from "../support/quantile.ts";
-import { positive, positiveInteger, verdict } from "./command-line.ts";
+import { positive, positiveInteger, statusLabel } from "./command-line.ts";
 import { generate } from "./generator.ts";
 import { fill, MEMBERS, VALUE_BYTES } from "./measurement.ts";
 import { type Panel, plot } from "./plot.ts";
@@ -122,7 +122,7 @@ function report(perSecond: readonly number[], p99Ms: number): void {
     for (const [second, { memory, disk }] of samples.entries())
       console.log(`${second + 1} s: ${perSecond[second] ?? 0} puts, ${memory.toFixed(0)} MiB, ${disk.toFixed(0)} MiB`);
   console.log(`${keys} keys, ${perSecond.length} s: median ${median} puts per second, p99 ${p99Ms.toFixed(1)} ms`);
-  const label = verdict(worst >= SHARE.limit * median, slow === 0);
+  const label = statusLabel(worst >= SHARE.limit * median, slow === 0);
   console.log(`worst second: ${worst}, ${((100 * worst) / median).toFixed(0)} % of the median (${label})`);
   console.log(`seconds below ${100 * SHARE.target} % of the median: ${slow}`);
   console.log(`${backupSeconds.length} backups, the longest took ${Math.max(0, ...backupSeconds).toFixed(0)} s`);

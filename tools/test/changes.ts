@@ -46,7 +46,9 @@ export const changedProducts = (changes: Changes): Product[] =>
 export const chosen = (files: readonly string[], changes: Changes): readonly string[] =>
   changes === undefined ? files : longTestsFor(changes, files);
 
-const endToEndFiles = (): string[] => testFiles().filter((path) => /^test\/e2e\/(?!checkout\.)/.test(path));
+/** `checkout` has its own step. The others would only be skipped, because they need further software in the cluster. */
+const endToEndFiles = (): string[] =>
+  testFiles().filter((path) => /^test\/e2e\/(?!(checkout|cert-manager|upgrade|velero)\.)/.test(path));
 
 export function unneededSteps(changes: Changes): string[] {
   const products = changedProducts(changes);

@@ -1,5 +1,6 @@
 /** Line-based diff and three-way merge. */
-import { diffArrays } from "diff";
+// The package's index would add its other comparisons to the console's download.
+import { diffArrays } from "diff/lib/diff/array.js";
 
 /** Replaces the old lines from `from` up to, but excluding, `to` with `lines`. */
 export interface Edit {

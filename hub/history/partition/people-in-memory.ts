@@ -2,7 +2,7 @@ import { LRUCache } from "lru-cache";
 import { invariant } from "../../../common/assert.ts";
 
 /**
- * What the journal holds for a person. Only a `flushed` person can leave memory.
+ * The kind of records that the journal holds for a person. Only a `flushed` person can leave memory.
  *
  * - `recovered`: changes from before the partition was opened, and none since.
  * - `unflushed`: changes that no finished flush has written to files.

@@ -94,7 +94,7 @@ export class ApplyQueue {
       if (!this.#applyOne(entry, left)) return true;
       this.#position += 1;
       left -= 1;
-      // `QuotaOverride` clears alarms for a few entries. The slice goes on until they are back, so that nobody sees the gap.
+      // `QuotaOverride` clears alarms for a few entries. The slice continues until they are set again.
       if (alarmCount > 0 && this.#machine().alarms.length < alarmCount) left = Math.max(left, LIFTED_UNITS);
     }
     return this.length > 0;

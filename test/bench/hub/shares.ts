@@ -9,7 +9,7 @@ import { isMainThread, parentPort, Worker, workerData } from "node:worker_thread
 import { Child, EXECUTABLE } from "../../support/child.ts";
 import { runCommand } from "../../support/command.ts";
 import { temporaryFolder } from "../../support/folder.ts";
-import { verdict } from "../command-line.ts";
+import { statusLabel } from "../command-line.ts";
 import { BATCHES, CASES, Client, type Target, type TokenKind, TOKENS } from "./greedy.ts";
 
 /**
@@ -199,7 +199,7 @@ async function measure(
   // Closing the connections is part of the load.
   await visitUntil(performance.now() + 500);
   const stepMs = await longestStep();
-  const label = verdict(
+  const label = statusLabel(
     failure === "" && waitMs <= WAIT_MS.limit && stepMs <= STEP_MS.limit,
     waitMs <= WAIT_MS.target && stepMs <= STEP_MS.target && peak <= MEMORY_BYTES,
   );
