@@ -4,18 +4,30 @@ import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
 
-// Stands in for a language model, with the chat completions API of OpenAI.
+// Stands in for a language model, with the chat completions API of OpenAI. It repeats the question, unless that asks
+// for a story or the time, or begins with "fail".
 
 interface Completion {
   readonly stream?: boolean;
+  readonly tools?: readonly { readonly function: { readonly name: string } }[];
   readonly messages: readonly { readonly role: string; readonly content: string | readonly { text?: string }[] }[];
 }
 
 const WORD_MS = 40;
 
-function answerTo({ messages }: Completion): string {
+const STORY_SENTENCES = 60;
+
+function questionOf({ messages }: Completion): string {
   const { content = "" } = messages.at(-1) ?? {};
-  const question = typeof content === "string" ? content : content.map(({ text = "[picture]" }) => text).join(" ");
+  return typeof content === "string" ? content : content.map(({ text = "[picture]" }) => text).join(" ");
+}
+
+function answerTo(completion: Completion): string {
+  const { messages } = completion;
+  const question = questionOf(completion);
+  if (messages.at(-1)?.role === "tool") return `The tool has returned \`${question}\`.`;
+  if (/\bstory\b/i.test(question))
+    return Array.from({ length: STORY_SENTENCES }, (_, day) => `On day ${day + 1}, the ship sailed on.`).join(" ");
   const earlier = messages.filter(({ role }) => role === "assistant").length;
   return `You wrote: ${question}\n\nThis is answer ${earlier + 1} of a scripted model. Set MODEL_URL to use a real one.`;
 }
@@ -23,6 +35,8 @@ function answerTo({ messages }: Completion): string {
 async function respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
   const completion = (await json(request)) as Completion;
   const content = answerTo(completion);
+  const question = questionOf(completion);
+  if (/^fail\b/i.test(question)) return void response.writeHead(400).end('{"error": {"message": "Asked to fail"}}');
   if (completion.stream !== true) {
     response.setHeader("content-type", "application/json");
     response.end(JSON.stringify({ choices: [{ message: { role: "assistant", content }, finish_reason: "stop" }] }));
@@ -30,11 +44,22 @@ async function respond(request: IncomingMessage, response: ServerResponse): Prom
   }
   const send = (choice: object): boolean => response.write(`data: ${JSON.stringify({ choices: [choice] })}\n\n`);
   response.setHeader("content-type", "text/event-stream");
-  for (const word of content.split(/(?= )/)) {
-    send({ delta: { content: word } });
-    await delay(WORD_MS);
+  const sendWords = async (field: string, text: string): Promise<void> => {
+    for (const word of text.split(/(?= )/)) {
+      if (response.destroyed) return;
+      send({ delta: { [field]: word } });
+      await delay(WORD_MS);
+    }
+  };
+  const hasClock = completion.tools?.some((tool) => tool.function.name === "clock") === true;
+  if (hasClock && completion.messages.at(-1)?.role === "user" && /\btime\b/i.test(question)) {
+    await sendWords("reasoning_content", "The user asks for the time, so I need the clock.");
+    const call = { index: 0, id: "call_1", function: { name: "clock", arguments: "{}" } };
+    send({ delta: { tool_calls: [call] }, finish_reason: "tool_calls" });
+  } else {
+    await sendWords("content", content);
+    send({ delta: {}, finish_reason: "stop" });
   }
-  send({ delta: {}, finish_reason: "stop" });
   response.end("data: [DONE]\n\n");
 }
 

@@ -1,4 +1,4 @@
-// Starts a hub, the support bot and the web chat, until Ctrl-C. See examples/README.md.
+// Starts a hub with the support bot and the web chat, or with the assistant, until Ctrl-C. See examples/README.md.
 import { type ChildProcess, spawn } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -10,14 +10,15 @@ import { startScriptedModel } from "./scripted-model.ts";
 const { values: options } = parseArgs({
   options: {
     python: { type: "boolean", default: false },
+    assistant: { type: "boolean", default: false },
     port: { type: "string", default: "3000" },
     "hub-port": { type: "string", default: "8480" },
-    "data-dir": { type: "string", default: ".concord/example" },
+    "data-dir": { type: "string" },
   },
 });
 const url = `http://127.0.0.1:${options["hub-port"]}`;
 const origins = `http://127.0.0.1:${options.port},http://localhost:${options.port}`;
-const dataDir = options["data-dir"];
+const dataDir = options["data-dir"] ?? (options.assistant ? ".concord/assistant" : ".concord/example");
 const { MODEL_URL = await startScriptedModel(), MODEL = "scripted" } = process.env;
 const children: ChildProcess[] = [];
 const stop = (): void => children.forEach((child) => child.kill());
@@ -59,11 +60,13 @@ while (children[0]?.exitCode === null && !children[0].killed && (root = await tr
   await delay(100);
 
 if (root !== undefined) {
-  await root.hub.putEndpoint("support-bot", { pull: true });
+  await root.hub.putEndpoint(options.assistant ? "assistant" : "support-bot", { pull: true });
   await root.hub.close();
   // Root's token keeps this short. In production, give each program its own: see docs/hub/security.md.
   const env = { HUB_URL: url, HUB_TOKEN: root.token, PORT: options.port, MODEL_URL, MODEL };
+  const PAGE_DIR = join(dataDir, "page");
   if (options.python) start("python3", ["support_bot.py"], env);
-  else start(process.execPath, ["support-bot.ts"], env);
-  start(process.execPath, ["web-chat/server.ts"], env);
+  else start(process.execPath, [options.assistant ? "assistant/bot.ts" : "support-bot.ts"], env);
+  if (options.assistant) await (await import("./assistant/build.ts")).buildPage(PAGE_DIR);
+  start(process.execPath, [options.assistant ? "assistant/server.ts" : "web-chat/server.ts"], { ...env, PAGE_DIR });
 }

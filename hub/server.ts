@@ -7,6 +7,7 @@ import type { Logger } from "../common/observability/log.ts";
 import { TlsSource } from "../node/security/tls.ts";
 import { openDataDirectory } from "../node/storage/data-directory.ts";
 import { Access, type AccessOptions } from "./api/access/access.ts";
+import type { PersonVerb } from "./api/access/caller.ts";
 import type { PersonIssuer } from "./api/access/person-tokens.ts";
 import { Observer } from "./api/observability/observer.ts";
 import { serveApi } from "./api/server.ts";
@@ -48,6 +49,8 @@ export interface HubSettings extends StoreSettings, KafkaFlags {
   readonly auditSink?: "file" | "stdout";
   readonly personIssuer?: string;
   readonly personAudience?: string;
+  readonly personVerbs?: readonly PersonVerb[];
+  readonly personVerbsClaim?: string;
   readonly personRate: number;
   readonly userRate?: number;
   readonly totalRate?: number;
@@ -318,9 +321,9 @@ function openTls(settings: HubSettings, logger: Logger): TlsSource | undefined {
 }
 
 function personIssuerOf(settings: HubSettings, env: NodeJS.ProcessEnv): PersonIssuer | undefined {
-  const { personIssuer: url, personAudience: audience } = settings;
-  if (url !== undefined && audience !== undefined) return { url, audience, env };
-  if (url === undefined && audience === undefined) return undefined;
+  const { personIssuer: url, personAudience: audience, personVerbs: verbs, personVerbsClaim: verbsClaim } = settings;
+  if (url !== undefined && audience !== undefined) return { url, audience, verbs, verbsClaim, env };
+  if ((url ?? audience ?? verbs ?? verbsClaim) === undefined) return undefined;
   // Without an audience, a token that the provider issued for any other application would open a history.
   throw invalidConfiguration("An OpenID provider needs both --person-issuer and --person-audience");
 }

@@ -60,9 +60,11 @@ export class Decryptor {
   #head = Buffer.alloc(0);
   #keyId: string | undefined;
   #dataKey: Uint8Array | undefined;
-  #count = 0;
+  #count: number;
 
-  constructor(name: string, encryption: Encryption | undefined) {
+  /** @param firstChunk - the number of the chunk that follows the header, if earlier ones are left out */
+  constructor(name: string, encryption: Encryption | undefined, firstChunk = 0) {
+    this.#count = firstChunk;
     this.#name = name;
     this.#encryption = encryption;
   }

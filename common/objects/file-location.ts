@@ -60,7 +60,7 @@ async function checkTarget(path: string): Promise<void> {
 
 function plainFile(path: string): BackupLocation {
   // The file is opened lazily, so errors appear at the first read.
-  const read: BackupLocation["read"] = () => Promise.resolve(readFile(path));
+  const read: BackupLocation["read"] = (start) => Promise.resolve(readFile(path, start));
   return {
     name: path,
     read,
@@ -196,12 +196,15 @@ export async function makeDirectory(path: string, top: string = path, durable = 
   }
 }
 
-async function* readFile(path: string): AsyncGenerator<Uint8Array> {
+async function* readFile(path: string, start?: number): AsyncGenerator<Uint8Array> {
   try {
     await using file = await openToRead(path);
+    // A pipe cannot be read at a position.
+    let position = start;
     for (let size: number = READ_BYTES.first; ; size = Math.min(8 * size, READ_BYTES.most)) {
       const chunk = Buffer.allocUnsafeSlow(size);
-      const length = await fill(file, chunk);
+      const length = await fill(file, chunk, position);
+      if (position !== undefined) position += length;
       if (length > 0) yield chunk.subarray(0, length);
       if (length < size) return;
     }

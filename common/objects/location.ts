@@ -10,7 +10,8 @@ export interface BackupLocation {
   readonly name: string;
   /** Used by `packed` and `unpacked`. `read` and `write` handle the stored bytes unchanged. */
   readonly encryption?: Encryption | undefined;
-  read(): Promise<AsyncIterable<Uint8Array>>;
+  /** @param start - the number of bytes to skip, which must be less than the size */
+  read(start?: number): Promise<AsyncIterable<Uint8Array>>;
   /** Writes atomically: a failure keeps the previous contents. Without a guard, it overwrites anything. */
   write(bytes: AsyncIterable<Uint8Array>, guard?: Guard): Promise<void>;
   /** Also succeeds if nothing is stored there. */
@@ -28,7 +29,9 @@ export interface Guard {
 }
 
 /** Anything that can be read like a backup. */
-export type Source = Pick<BackupLocation, "name" | "encryption" | "read">;
+export interface Source extends Pick<BackupLocation, "name" | "encryption"> {
+  read(): Promise<AsyncIterable<Uint8Array>>;
+}
 
 /** A group of locations: a directory, or a prefix in a bucket. */
 export interface Folder {

@@ -237,6 +237,15 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     handle: ({ delivery, names, body }) => delivery.turns.settle(names.name, "extend", body),
   }),
   route({
+    id: "wait",
+    path: `${ENDPOINT}/wait`,
+    ...WORKS,
+    summary: "Waits up to 25 seconds for a lease to end, as it does when the person stops the answer",
+    body: turns.WaitRequest,
+    response: json(turns.LeasesReport),
+    handle: ({ delivery, names, body }) => delivery.turns.wait(names.name, body),
+  }),
+  route({
     id: "confirm",
     path: `${ENDPOINT}/confirm`,
     ...WORKS,

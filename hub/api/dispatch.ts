@@ -24,7 +24,7 @@ import { SMALL_BYTES, type Usage } from "./shares.ts";
 /** The headers that writes reject. A write that ignored one would change more than its sender intended. */
 const CONDITIONS = ["If-Match", "If-None-Match", "If-Unmodified-Since", "Content-Range"];
 /** The operations that need storage space. Deletions and settings are exempt, and may use the hub's reserve. */
-const STORING = ["append", "update", "send", "reply", "upload"];
+const STORING = ["append", "update", "send", "reply", "upload", "forwardFile"];
 
 /** Runs one route: checks the caller, then reads the input, calls the handler and sends its result. */
 export async function dispatch(
@@ -71,7 +71,7 @@ export async function handle(route: ProtectedRoute, call: Call, usage: Usage): P
   if (waiting !== undefined) await waiting.then(() => call.access.recheck(call.admission));
   if (!STORING.includes(route.id)) return route.handle(call);
   // The history accounts for the space that it writes. This early check rejects a whole batch before creating people.
-  space.check(usage.caller, route.id === "upload" ? 0 : usage.bodyBytes, messagesIn(call.body).length || 1);
+  space.check(usage.caller, route.body === "bytes" ? 0 : usage.bodyBytes, messagesIn(call.body).length || 1);
   return space.watch(() => Promise.resolve(route.handle(call)));
 }
 

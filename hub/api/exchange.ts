@@ -1,15 +1,14 @@
 import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { basename } from "node:path";
 import { TLSSocket } from "node:tls";
-import { create as contentDisposition } from "content-disposition";
 import Negotiator from "negotiator";
 import { printable } from "../../node/api/http/exchange.ts";
 import { invalidArgument, ConcordError } from "../../common/errors.ts";
 import { LIMITS } from "../history/model/limits.ts";
 import type { FileInfo } from "../history/model/schema.ts";
 import { stepSlice } from "../load/time-slices.ts";
+import { type Content, downloadOf } from "./downloads.ts";
 import { decodeUtf8 } from "./json.ts";
 import type { Observation } from "./observability/events.ts";
 import { problemHeaders, problemOf } from "./problem.ts";
@@ -149,13 +148,14 @@ export class Exchange {
   }
 
   /** Sends a download. Its headers wait for the first chunk, so that an early failure can still be a problem. */
-  async download(content: AsyncIterable<Uint8Array>, file: FileInfo | Pick<FileInfo, "name" | "type">): Promise<void> {
-    const { response, signal } = this;
+  async download(whole: Content, file: FileInfo | Pick<FileInfo, "name" | "type">): Promise<void> {
+    const { request, response, signal } = this;
     await this.usage.download(file, signal);
+    const { status, headers, content } = downloadOf(request, whole, file);
     const start = (): void => {
-      if (!response.headersSent) response.writeHead(200, fileHeaders(file));
+      if (!response.headersSent) response.writeHead(status, headers);
     };
-    for await (const chunk of this.request.method === "HEAD" ? [] : content) {
+    for await (const chunk of content) {
       await stepSlice(this.usage.caller);
       start();
       this.observation.bytes += chunk.length;
@@ -223,15 +223,6 @@ export class Exchange {
     if (bytes > bytesMax) throw tooLarge(bytesMax);
   }
 }
-
-const fileHeaders = (file: FileInfo | Pick<FileInfo, "name" | "type">): Record<string, string> => ({
-  "Content-Type": file.type,
-  "Content-Disposition": contentDisposition(basename(file.name)),
-  ...("id" in file && {
-    "Content-Length": String(file.bytes),
-    "Concord-File": encodeURIComponent(JSON.stringify(file)),
-  }),
-});
 
 export const cancelled = (): ConcordError => new ConcordError("CONCORD_CANCELLED", "The client closed the connection");
 export const unsupported = (message: string): ConcordError =>

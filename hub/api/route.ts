@@ -32,7 +32,7 @@ type NamesOf<Path> = Path extends `${string}{${infer Name}}${infer Rest}` ? Name
 /** The part of an exchange that gRPC provides too. Its headers are gRPC's metadata. */
 export type CommonExchange = Pick<
   Exchange,
-  "observation" | "signal" | "header" | "setHeader" | "accepts" | "body" | "send" | "download"
+  "observation" | "usage" | "signal" | "header" | "setHeader" | "accepts" | "body" | "send" | "download"
 >;
 
 /** A request that was admitted. The engine validates its names, query and body. */

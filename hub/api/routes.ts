@@ -3,15 +3,15 @@ import { ConcordError } from "../../common/errors.ts";
 import { PersonToken, TokenRequest } from "../history/model/access-schema.ts";
 import type { ErasureReport } from "../history/model/backend.ts";
 import { checked, checkedName } from "../history/model/input.ts";
-import { LIMITS } from "../history/model/limits.ts";
 import * as schema from "../history/model/schema.ts";
 import type { Admission } from "./access/access.ts";
 import { isStaff } from "./access/caller.ts";
 import { reaches, withinOf } from "./access/narrow-tokens.ts";
-import { addMessages, addsMessages, withMembers } from "./messages/batches.ts";
+import { addMessages, addsMessages, namesIn, withMembers } from "./messages/batches.ts";
 import { DELIVERY_ROUTES } from "./delivery-routes.ts";
 import { deleteMessage, updateMessage, warnOfUnsentStream } from "./messages/changes.ts";
-import { CURL_DEFAULT_TYPE, unsupported } from "./exchange.ts";
+import { CONVERSATION_ROUTES } from "./messages/conversation-routes.ts";
+import { FILE_ROUTES } from "./messages/file-routes.ts";
 import { HOOK_ROUTES } from "./hook-routes.ts";
 import { Status } from "./observability/status.ts";
 import { openApiDocument } from "./openapi.ts";
@@ -84,6 +84,7 @@ export const ROUTES: readonly Route[] = [
     handle: (call) =>
       addMessages(call, async (given, idempotencyKey) => {
         const { engine, access, admission, names, query } = call;
+        if (namesIn(given, "replaces").length > 0) access.checkManaging(admission);
         const messages = await withMembers(call, given);
         warnOfUnsentStream(call, given);
         return access.acting(admission, (by) =>
@@ -151,32 +152,7 @@ export const ROUTES: readonly Route[] = [
     responseHeaders: HISTORY_ONLY_HEADER,
     handle: (call) => deleteMessage(call, call.query.onChannel === true),
   }),
-  route({
-    id: "conversations",
-    method: "GET",
-    path: `${P}/conversations`,
-    permission: "read",
-    priority: "read",
-    summary: "Lists conversations",
-    query: schema.ConversationOptions,
-    response: json(schema.partialPageOf(schema.Conversation)),
-    handle: ({ engine, admission, names, query }) =>
-      engine.conversationsJson(names.person, query, coveringOf(admission, "read")),
-  }),
-  route({
-    id: "deleteConversation",
-    method: "DELETE",
-    path: `${P}/conversations/{name}`,
-    permission: "delete",
-    priority: "write",
-    summary: "Deletes the messages of a conversation",
-    async handle({ engine, access, admission, exchange, names }) {
-      access.checkConversation(admission, names.name);
-      const spared = await access.acting(admission, (by) => engine.deleteConversation(names.person, names.name, by));
-      if (spared > 0)
-        warn(exchange, `A person's token cannot delete the messages of a channel. Messages kept: ${spared}`);
-    },
-  }),
+  ...CONVERSATION_ROUTES,
   route({
     id: "follow",
     method: "GET",
@@ -190,14 +166,15 @@ export const ROUTES: readonly Route[] = [
       typing: Type.Optional(
         Type.Boolean({ description: "Adds `conversation.typing` twice a second while a bot writes." }),
       ),
+      details: Type.Optional(Type.Boolean({ description: "Adds `conversation.updated` when details change." })),
     }),
     headers: { "Last-Event-ID": "Overrides `after` when a client reconnects." },
-    response: { "text/event-stream": Type.Union([schema.HistoryEvent, schema.TypingEvent]) },
+    response: { "text/event-stream": schema.PersonEvent },
     responseHeaders: { "Concord-Changed": "The number after which the stream misses no change." },
     handle({ engine, access, admission, exchange, names, query }) {
       const lastId = exchange.header("Last-Event-ID") ?? "";
       const after = lastId === "" ? query.after : readInteger("Last-Event-ID", lastId);
-      const scope = { ...withinOf(admission.caller), typing: query.typing };
+      const scope = { ...withinOf(admission.caller), typing: query.typing, details: query.details };
       return access.untilErased(admission, engine.follow(names.person, { after }, scope));
     },
   }),
@@ -214,57 +191,7 @@ export const ROUTES: readonly Route[] = [
     handle: ({ engine, query }) =>
       engine.followAll(undefined, checked("options", schema.FollowAllOptions, query).types),
   }),
-  route({
-    id: "upload",
-    method: "POST",
-    path: `${P}/files`,
-    permission: "write",
-    priority: "write",
-    summary: "Stores the body as an attachment",
-    query: Type.Object({
-      name: Type.String({ description: "The file name." }),
-      type: Type.Optional(Type.String({ description: "The media type. The default is the request's Content-Type." })),
-    }),
-    body: "bytes",
-    status: 201,
-    response: json(schema.FileInfo),
-    handle: ({ engine, exchange, names, query }) =>
-      engine.upload(names.person, exchange.body(LIMITS.fileBytes), {
-        name: query.name,
-        type: query.type ?? fileTypeOf(exchange),
-      }),
-  }),
-  route({
-    id: "download",
-    method: "GET",
-    path: `${P}/files/{id}`,
-    permission: "read",
-    priority: "read",
-    summary: "Returns the content of an attachment",
-    response: { [BYTES_TYPE]: BYTES, "*/*": BYTES },
-    responseHeaders: { "Concord-File": "The attachment's `id`, `name`, `type` and `bytes` as percent-encoded JSON." },
-    async handle({ engine, admission, exchange, names }) {
-      const from = (person: string) => engine.download(person, names.id, withinOf(admission.caller));
-      // A read by a phone number passes over a history that has only uploads, where this file may be.
-      const bare = admission.others?.find((person) => !person.includes(":"));
-      const { content, ...file } = await from(names.person).catch((error: unknown) =>
-        bare !== undefined && ConcordError.is(error) && error.code === "CONCORD_NOT_FOUND"
-          ? from(bare)
-          : Promise.reject(error as Error),
-      );
-      await exchange.download(content, file);
-    },
-  }),
-  route({
-    id: "deleteFile",
-    method: "DELETE",
-    path: `${P}/files/{id}`,
-    permission: "delete",
-    priority: "write",
-    summary: "Deletes an attachment",
-    handle: ({ engine, access, admission, names }) =>
-      access.acting(admission, (by) => engine.deleteFile(names.person, names.id, by)),
-  }),
+  ...FILE_ROUTES,
   route({
     id: "export",
     method: "GET",
@@ -433,11 +360,4 @@ function prefersMinimal(exchange: CommonExchange): boolean {
   } catch {
     return false;
   }
-}
-
-function fileTypeOf(exchange: CommonExchange): string | undefined {
-  const type = exchange.header("Content-Type");
-  if (/^multipart\/form-data/i.test(type ?? ""))
-    throw unsupported("The body is a form. Send the file's bytes instead, as curl does with --data-binary");
-  return type === CURL_DEFAULT_TYPE || type === "" ? undefined : type;
 }

@@ -58,7 +58,7 @@ const ADDING_URL = urlsOf(ROUTES.filter(({ id }) => ["send", "append", "receiveH
 const EXPOSED_HEADERS =
   "Concord-Added, Concord-Changed, Concord-File, Concord-Replayed, Concord-Unknown-Route, Content-Disposition, " +
   "Concord-Erased-Files, Concord-Erased-Messages, Concord-Found, Concord-Others, Concord-Person, " +
-  "Preference-Applied, Retry-After, Warning, X-Request-Id";
+  "Accept-Ranges, Content-Range, ETag, Preference-Applied, Retry-After, Warning, X-Request-Id";
 
 /** Decides which web pages may use the hub. WebSockets need this too, because browsers do not apply CORS to them. */
 class Origins {

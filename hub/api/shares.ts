@@ -41,6 +41,7 @@ export const RUNNING_BYTES: Readonly<Record<string, number>> = {
 /** The memory that is set aside for the buffers of each long operation. */
 export const TRANSFER_BYTES: Readonly<Record<string, number>> = {
   upload: 512 * KIB,
+  forwardFile: 2 * MIB,
   download: 512 * KIB,
   followAll: 256 * KIB,
   export: 16 * MIB,
@@ -172,7 +173,7 @@ export class Usage {
   }
 
   /** Passes on the content of an upload, within the caller's share of time and space. */
-  async *upload(content: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  async *upload<Chunk extends Uint8Array>(content: AsyncIterable<Chunk>): AsyncGenerator<Chunk> {
     for await (const chunk of this.shares.space.admitFile(this.caller, content)) {
       await stepSlice(this.caller);
       yield chunk;

@@ -1,4 +1,5 @@
 import { type Command, Option } from "commander";
+import { PERSON_VERBS } from "../api/access/caller.ts";
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import { once } from "node:events";
 import { resolve } from "node:path";
@@ -48,6 +49,13 @@ const HUB_URL: Parser = {
   parse(text) {
     const url = /^https?:\/\/[^?#@]+$/i.test(text) ? URL.parse(text) : null;
     return url?.href.replace(/\/+$/, "");
+  },
+};
+const VERB_LIST: Parser = {
+  expected: `a list of ${PERSON_VERBS.join(", ")}`,
+  parse(text) {
+    const verbs = text.split(/[\s,]+/);
+    return verbs.every((verb) => PERSON_VERBS.some((each) => each === verb)) ? verbs : undefined;
   },
 };
 const RATE = integer(0, 1_000_000_000);
@@ -116,7 +124,14 @@ export function addServerOptions(command: Command): void {
     choice("--auth <mode>", "require a token with every request", ["on", "off"], "on"),
     option("--person-issuer <url>", "OpenID provider whose JWTs grant access to a person's history", TEXT),
     option("--person-audience <name>", "audience that these JWTs must have", TEXT),
-    option("--person-rate <number>", "requests per minute with one person's tokens; 0 is unlimited", RATE, "100"),
+    option("--person-verbs-claim <name>", "claim of these JWTs that lists their verbs; by default, verbs", TEXT),
+    option("--person-verbs <verbs>", "verbs of such a JWT that lists none; by default, read", VERB_LIST),
+    option(
+      "--person-rate <number>",
+      "writes per minute with one person's tokens, or a tenth of their reads; 0 is unlimited",
+      RATE,
+      "100",
+    ),
     option("--user-rate <number>", "requests per minute for one user; unlimited by default", RATE),
     option("--total-rate <number>", "requests per minute for all callers; unlimited by default", RATE),
     choice("--audit-sink <sink>", "where the audit log goes", ["file", "stdout"], "file"),

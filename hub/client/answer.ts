@@ -20,6 +20,8 @@ export interface AnswerHooks {
   /** Whether an answer fails if it is known to be incomplete. */
   readonly mustBeWhole: boolean;
   toolCalled(): void;
+  /** Stores the steps that `withSteps` has found so far. */
+  showSteps?(content: unknown): Promise<unknown>;
   /** Another attempt would fail in the same way. If `hasRunTool`, it would also repeat the tool. */
   failedForGood(hasRunTool: boolean): void;
 }
@@ -37,11 +39,16 @@ export class Answer {
   /** Yields the text from its first word on, and throws if it must not be sent. */
   async *read(stream: AsyncIterable<unknown> | Iterable<unknown>): AsyncGenerator<string> {
     let [pending, hasText, endsInTool] = ["", false, false];
+    let length = 0;
     let [isKnown, ending, warning, previous]: [boolean?, string?, string?, string?] = [];
     for await (const chunk of stream)
       for (const part of partsOf(chunk)) {
         const { type, id, text, finishReason, rawFinishReason } = part;
         if (type === undefined) throw this.#final(UNKNOWN);
+        if (part.stepsAt !== undefined) {
+          await this.#hooks.showSteps?.(part.stepsAt(length));
+          continue;
+        }
         if (type === "error") throw part.error;
         if (type === "abort" || finishReason === "error") throw new Error(FAILED);
         if (FILTERED.test(finishReason ?? "") || FILTERED.test(rawFinishReason ?? "")) throw this.#final(WITHHELD);
@@ -61,6 +68,7 @@ export class Answer {
         if (text.trim() !== "") [hasText, endsInTool] = [true, false];
         if (!hasText) continue;
         yield pending;
+        length += pending.length;
         pending = "";
       }
     if (ending === FAILED) throw new Error(FAILED);

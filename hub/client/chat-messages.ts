@@ -7,6 +7,8 @@ export class ChatMessages {
   changed: number;
   /** Present while older messages exist. */
   cursor: string | undefined;
+  /** Present while newer messages are not shown. It is the id of the newest one that is. */
+  newer: string | undefined;
   readonly #conversation: string;
   /** Deleted messages stay here, so that a late page cannot bring them back. */
   readonly #messages = new Map<string, Message>();
@@ -22,8 +24,9 @@ export class ChatMessages {
 
   /** Returns the messages from oldest to newest. */
   get messages(): Message[] {
+    const newest = this.get(this.newer ?? "")?.position ?? Infinity;
     return [...this.#messages.values()]
-      .filter(({ status, position }) => status !== "deleted" && position >= this.#oldest)
+      .filter(({ status, position }) => status !== "deleted" && position >= this.#oldest && position <= newest)
       .sort((a, b) => a.position - b.position);
   }
 
@@ -31,9 +34,13 @@ export class ChatMessages {
     return this.#messages.get(id);
   }
 
-  addPage({ items, cursor }: MessagePage): void {
-    this.cursor = cursor;
-    this.#oldest = cursor === undefined ? 0 : (items.at(-1)?.position ?? this.#oldest);
+  /** Shows a page, and moves one end of the shown messages to it, or both. */
+  addPage({ items, cursor, newer }: MessagePage, end?: "older" | "newer"): void {
+    if (end !== "older") this.newer = newer;
+    if (end !== "newer") {
+      this.cursor = cursor;
+      this.#oldest = cursor === undefined ? 0 : (items.at(-1)?.position ?? this.#oldest);
+    }
     for (const message of items) this.put(message);
   }
 

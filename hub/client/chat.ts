@@ -3,7 +3,14 @@ import { ConcordError, invalidArgument, isTemporary } from "../../common/errors.
 import { pause } from "../../common/timers.ts";
 import { pauseMs } from "../history/client/remote-connection.ts";
 import { randomKey } from "../history/client/remote.ts";
-import type { FileInfo, Message, MessageFile, NewMessage } from "../history/model/schema.ts";
+import type {
+  ConversationInfo,
+  FileInfo,
+  ListOptions,
+  Message,
+  MessageFile,
+  NewMessage,
+} from "../history/model/schema.ts";
 import { ChatFiles } from "./chat-files.ts";
 import { ChatMessages } from "./chat-messages.ts";
 import type { Hub } from "./hub.ts";
@@ -15,6 +22,8 @@ export interface ChatOptions {
   readonly limit?: number | undefined;
   /** Whether snapshots have `isTyping`. @default false */
   readonly typing?: boolean | undefined;
+  /** Whether snapshots have `details`. It needs a hub of 0.6.0. @default false */
+  readonly details?: boolean | undefined;
 }
 
 /** A stored message, or one that this chat has not stored yet. That one has the `position` 0. */
@@ -30,6 +39,10 @@ export interface ChatSnapshot {
   readonly messages: readonly ChatMessage[];
   /** Whether `loadOlder` can load more. */
   readonly hasOlder: boolean;
+  /** Present after `jumpTo`, while `loadNewer` can load more. */
+  readonly hasNewer?: true;
+  /** With the option `details`, the conversation's title, other versions and so on, once they are loaded. */
+  readonly details?: ConversationInfo;
   /** `connecting`, `connected`, `reconnecting` or `closed`. A chat reconnects by itself, unless it is `closed`. */
   readonly connection: "connecting" | "connected" | "reconnecting" | "closed";
   /** With the option `typing`, it is present from the start of a bot's turn until its first words. */
@@ -38,7 +51,7 @@ export interface ChatSnapshot {
   readonly error?: ConcordError | undefined;
 }
 
-export interface ChatSendOptions extends Pick<NewMessage, "id" | "replyTo" | "choice" | "metadata"> {
+export interface ChatSendOptions extends Pick<NewMessage, "id" | "replyTo" | "choice" | "metadata" | "replaces"> {
   /** Files to upload and attach, such as the `files` of an input element. */
   readonly files?: ArrayLike<Blob & { readonly name?: string }> | null | undefined;
 }
@@ -53,7 +66,7 @@ export interface Chat {
   readonly getServerSnapshot: () => ChatSnapshot;
   /** Shows a message at once, and resolves with it when it is stored or `unsent`. Messages are stored in order. */
   readonly send: (text: string, options?: ChatSendOptions) => Promise<ChatMessage>;
-  /** Sends an `unsent` message again. It is stored only once. */
+  /** Sends an `unsent` message again, after the earlier ones whose failure was temporary. It is stored only once. */
   readonly retry: (id: string) => Promise<ChatMessage | undefined>;
   /** Removes an `unsent` message from the list. */
   readonly discard: (id: string) => void;
@@ -61,6 +74,10 @@ export interface Chat {
   readonly edit: (id: string, text: string) => Promise<void>;
   /** Adds the page before the oldest message. */
   readonly loadOlder: () => Promise<void>;
+  /** Adds the page after the newest message that is shown. */
+  readonly loadNewer: () => Promise<void>;
+  /** Shows the page around a message, such as the match of a search. Without an id, it shows the newest page. */
+  readonly jumpTo: (id?: string) => Promise<void>;
   /** Downloads a file of a message once, and returns a URL for `src` or `href`. It has no token. */
   readonly fileUrl: (file: MessageFile) => Promise<string>;
   /** Stops for good, and releases the URLs of files. */
@@ -78,6 +95,8 @@ const EMPTY: ChatSnapshot = { messages: [], hasOlder: false, connection: "connec
 
 /** The hub repeats its typing event twice a second, and does not report the end. */
 const TYPING_MS = 3000;
+/** The pause before a message is sent again, if the hub could not store it although the chat is connected. */
+const RETRY_MS = 2000;
 
 const errorOf = (cause: unknown): ConcordError =>
   ConcordError.is(cause) ? cause : new ConcordError("CONCORD_INTERNAL", String(cause), { cause });
@@ -96,6 +115,7 @@ export function chat(hub: Hub, conversation: string, options: ChatOptions = {}):
   let running: AbortController | undefined;
   let sending: Promise<unknown> = Promise.resolve();
   let loadingOlder: Promise<void> | undefined;
+  let details: ConversationInfo | undefined;
   let erasures = 0;
   let isClosed = false;
   let wantsTyping = options.typing === true;
@@ -111,7 +131,18 @@ export function chat(hub: Hub, conversation: string, options: ChatOptions = {}):
     if (connection === state.connection && error === state.error) return;
     state = { connection, ...(error && { error }) };
     if (connection !== "connected") setTyping(false);
-    else for (const [id, { shown }] of outbox) if (isTemporary(shown.problem)) void retry(id);
+    retryWaiting();
+    notify();
+  }
+
+  function retryWaiting(): void {
+    if (state.connection === "connected")
+      for (const [id, { shown }] of outbox) if (isTemporary(shown.problem)) void retry(id);
+  }
+
+  function onConversation(info: ConversationInfo): void {
+    if (info.name !== conversation || info.changed < (details?.changed ?? 0)) return;
+    details = info;
     notify();
   }
 
@@ -137,14 +168,17 @@ export function chat(hub: Hub, conversation: string, options: ChatOptions = {}):
       loaded = new ChatMessages(conversation, page);
       notify();
     }
+    if (options.details === true) onConversation(await hub.getConversation(person, conversation));
     const onConnection = (isConnected: boolean): void => {
       if (!signal.aborted) setState(isConnected ? "connected" : "reconnecting");
     };
     const onTyping = wantsTyping ? (name: string): unknown => name === conversation && setTyping(true) : undefined;
-    for await (const event of hub.follow(person, { after: loaded.changed, signal, onConnection, onTyping })) {
+    const listening = { onConnection, onTyping, onConversation: details && onConversation };
+    for await (const event of hub.follow(person, { after: loaded.changed, signal, ...listening })) {
       if ("role" in event.data && event.data.role === "assistant") setTyping(false);
       if (event.type === "person.erased") {
         erasures += 1;
+        details &&= { name: conversation, changed: 0 };
         files.release();
       } else outbox.delete(event.data.id);
       if (event.type === "message.deleted") files.release(loaded.get(event.data.id)?.files ?? []);
@@ -168,26 +202,43 @@ export function chat(hub: Hub, conversation: string, options: ChatOptions = {}):
     });
   }
 
-  function deliver(outgoing: Outgoing): Promise<ChatMessage> {
+  function mark(outgoing: Outgoing, problem?: ConcordError): void {
     const { problem: _, ...message } = outgoing.shown;
-    outgoing.shown = { ...message, status: "sending" };
-    outbox.set(message.id, outgoing);
+    outgoing.shown = problem ? { ...message, status: "unsent", problem } : { ...message, status: "sending" };
     notify();
-    const delivered = sending.then(async () => {
-      try {
-        const stored = await applied(outgoing.store(), (each) => loaded?.put(each));
-        outbox.delete(message.id);
-        return stored;
-      } catch (cause) {
-        outgoing.shown = { ...message, status: "unsent", problem: errorOf(cause) };
-        // An event may have confirmed the message although the response was lost.
-        return loaded?.get(message.id) ?? outgoing.shown;
-      } finally {
+  }
+
+  /** Stores the waiting messages up to this one. After a temporary failure the later ones wait too, to keep the order. */
+  async function storeUpTo(last: Outgoing): Promise<ChatMessage> {
+    let outage: ConcordError | undefined;
+    for (const [id, each] of outbox) {
+      if (!outbox.has(last.shown.id)) break;
+      if (each.shown.problem === undefined || isTemporary(each.shown.problem)) {
+        mark(each, outage);
+        try {
+          if (outage === undefined) each.shown = await applied(each.store(), (stored) => loaded?.put(stored));
+          if (outage === undefined) outbox.delete(id);
+        } catch (cause) {
+          mark(each, errorOf(cause));
+          if (isTemporary(cause)) outage = cause;
+        }
         notify();
       }
-    });
-    sending = delivered;
-    return delivered;
+      if (each === last) break;
+    }
+    if (outage) void pause(RETRY_MS, running?.signal).then(retryWaiting);
+    // An event may have confirmed the message although the response was lost.
+    return (last.shown.position === 0 && loaded?.get(last.shown.id)) || last.shown;
+  }
+
+  function deliver(outgoing: Outgoing): Promise<ChatMessage> {
+    outbox.set(outgoing.shown.id, outgoing);
+    mark(outgoing);
+    return (sending = sending.then(() => storeUpTo(outgoing))) as Promise<ChatMessage>;
+  }
+
+  async function load(where: ListOptions, end?: "older" | "newer"): Promise<void> {
+    await applied(hub.list(person, { conversation, limit, ...where }), (page) => loaded?.addPage(page, end));
   }
 
   async function retry(id: string): Promise<ChatMessage | undefined> {
@@ -200,6 +251,7 @@ export function chat(hub: Hub, conversation: string, options: ChatOptions = {}):
     const message = { id, conversation, role: "user", ...(text !== "" && { text }), ...fields };
     const local = Array.from(given ?? [], (blob) => ({ blob, file: files.describe(blob) }));
     const uploaded: FileInfo[] = [];
+    if (loaded?.newer !== undefined) load({}).catch(ignore);
     const time = new Date().toISOString();
     const unstored = { person, position: 0, changed: 0, time, status: "sending" } as const;
     return deliver({
@@ -231,6 +283,8 @@ export function chat(hub: Hub, conversation: string, options: ChatOptions = {}):
           ...Array.from(outbox.values(), ({ shown }) => shown).filter(({ id }) => loaded?.get(id) === undefined),
         ],
         hasOlder: loaded?.cursor !== undefined,
+        ...(loaded?.newer !== undefined && { hasNewer: true }),
+        ...(details && { details }),
         ...(typingTimer !== undefined && { isTyping: true }),
         ...state,
       }),
@@ -248,13 +302,13 @@ export function chat(hub: Hub, conversation: string, options: ChatOptions = {}):
     },
     async loadOlder() {
       const cursor = loaded?.cursor;
-      if (cursor === undefined) return;
-      await (loadingOlder ??= applied(hub.list(person, { conversation, limit, cursor }), (page) =>
-        loaded?.addPage(page),
-      )
-        .then(ignore)
-        .finally(() => (loadingOlder = undefined)));
+      if (cursor !== undefined)
+        await (loadingOlder ??= load({ cursor }, "older").finally(() => (loadingOlder = undefined)));
     },
+    async loadNewer() {
+      if (loaded?.newer !== undefined) await load({ around: loaded.newer }, "newer");
+    },
+    jumpTo: (around) => load({ around }),
     fileUrl: (file) => files.urlOf(file),
     close() {
       isClosed = true;

@@ -27,7 +27,7 @@ export type {
   TurnPage,
 } from "../delivery/turn-schema.ts";
 export type { SqlAllOptions } from "../history/client/methods.ts";
-export type { ConnectOptions } from "../history/client/remote-connection.ts";
+export type { HubOptions as ConnectOptions } from "../history/client/remote-connection.ts";
 export type { RemoteFollowOptions as FollowOptions } from "../history/client/remote-events.ts";
 export type { IssuedToken, TokenFunction } from "../history/client/remote-tokens.ts";
 export type { HistorySession, SessionOptions } from "../history/client/session.ts";
@@ -52,8 +52,11 @@ export type {
 } from "../history/model/backend.ts";
 export type {
   BackupReport,
+  Branch,
   Conversation,
+  ConversationInfo,
   ConversationOptions,
+  ConversationPatch,
   ConversionReport,
   Diagnosis,
   EraseOptions,
@@ -62,8 +65,12 @@ export type {
   Failure,
   FileInfo,
   FileReference,
+  ForwardRequest,
   HistoryEvent,
+  HistorySearch,
   ListOptions,
+  MatchPage,
+  MemberList,
   Message,
   MessageEvent,
   HandoverEvent,

@@ -1,15 +1,16 @@
-import { ConcordError, invalidArgument } from "../../common/errors.ts";
-import { isUnknownRoute, type RemoteConnection } from "../history/client/remote-connection.ts";
+import { ConcordError, invalidArgument, isTemporary } from "../../common/errors.ts";
+import { pause } from "../../common/timers.ts";
+import { isUnknownRoute, pauseMs, type RemoteConnection } from "../history/client/remote-connection.ts";
 import { RemoteBackend } from "../history/client/remote.ts";
 import type { Transcripts } from "../history/client/session.ts";
 import type { Identity } from "../history/model/access-schema.ts";
 import { Hub } from "./hub.ts";
 
 /** Checks the URL and the token, and returns the client. */
-export async function identified(connection: RemoteConnection, transcripts?: Transcripts): Promise<Hub> {
+export async function identified(connection: RemoteConnection, wait = false, transcripts?: Transcripts): Promise<Hub> {
   const remote = new RemoteBackend(connection);
   try {
-    const identity = await identityAt(remote);
+    const identity = await (wait ? identityWhenReachable(remote) : identityAt(remote));
     // The hub takes only a person's token in a URL, and a WebSocket of a browser has no other place for it.
     connection.hasSockets = identity !== undefined && identity.user === undefined;
     return new Hub(remote, identity, transcripts);
@@ -19,6 +20,16 @@ export async function identified(connection: RemoteConnection, transcripts?: Tra
     const { code, details } = error;
     throw new ConcordError(code, "The hub requires a token, but none was given. Pass token to connect", { details });
   }
+}
+
+async function identityWhenReachable(remote: RemoteBackend): Promise<Identity | undefined> {
+  for (let attempt = 0; ; attempt += 1)
+    try {
+      return await identityAt(remote);
+    } catch (error) {
+      if (!isTemporary(error)) throw error;
+      await pause(pauseMs(attempt));
+    }
 }
 
 /** Returns undefined for a hub of version 0.2.0, which cannot describe a token. */

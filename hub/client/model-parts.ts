@@ -8,6 +8,8 @@ export interface ModelPart {
   readonly error?: unknown;
   readonly finishReason?: string;
   readonly rawFinishReason?: string;
+  /** Only `withSteps` adds such a part. It returns the `content` of the answer, given the length of its text so far. */
+  readonly stepsAt?: (length: number) => unknown;
 }
 
 /** A response of OpenAI's Responses API, or the metadata of LangChain's message. */

@@ -59,6 +59,8 @@ const PRESETS = {
 const CONCURRENCY = 100;
 /** How long confirmations are gathered. It delays only a next turn of the same person. */
 const CONFIRM_MS = 25;
+/** A turn that ends sooner saves the request that waits for a stop. */
+const WATCH_AFTER_MS = 100;
 const GRACE_MS = 5000;
 /** A lease survives the loss of this many extensions, less one. */
 const EXTENSIONS_IN_LEASE = 4;
@@ -95,7 +97,7 @@ class Worker {
   readonly #options: ReceiveOptions;
   readonly #terms: NextRequest;
   readonly #concurrency: number;
-  /** The running attempts by person. */
+  /** The running attempts by person, and with `parallel` also by conversation. */
   readonly #running = new Map<string, Attempt>();
   /** The confirmations and failures that are on their way to the hub. */
   readonly #reports = new Set<Promise<unknown>>();
@@ -174,20 +176,23 @@ class Worker {
     const { timeoutMs = NEXT_DEFAULTS.timeoutMs, leaseMs = NEXT_DEFAULTS.leaseMs } = this.#terms;
     const attempt = new Attempt(this.#hub, this.#name, leased, (error) => this.#report(error, turn), this.#options);
     const turn: Turn = attempt.turn;
+    const key = (this.#terms.parallel ?? 1) > 1 ? `${turn.person}\n${turn.conversation}` : turn.person;
     // The hub offers a person's turn only when the last lease has ended, which this worker may not have noticed yet.
-    this.#running.get(turn.person)?.abort(lostLease());
-    this.#running.set(turn.person, attempt);
+    this.#running.get(key)?.abort(lostLease());
+    this.#running.set(key, attempt);
     this.#extending ??= setInterval(() => void this.#extend(), leaseMs / EXTENSIONS_IN_LEASE);
     const timer = setTimeout(() => {
       const error = new ConcordError("CONCORD_TIMEOUT", `The turn took longer than ${timeoutMs} ms. Raise timeoutMs`);
       attempt.abort(error);
       this.#report(error, turn);
     }, timeoutMs);
+    const watching = setTimeout(() => void this.#watch(attempt).catch(ignore), WATCH_AFTER_MS);
     /** Returns false if the attempt has ended before. A handler that ignores an abort no longer counts as running. */
     const end = (): boolean => {
-      if (this.#running.get(turn.person) !== attempt) return false;
+      if (this.#running.get(key) !== attempt) return false;
       clearTimeout(timer);
-      this.#running.delete(turn.person);
+      clearTimeout(watching);
+      this.#running.delete(key);
       this.#wake();
       return true;
     };
@@ -239,10 +244,20 @@ class Worker {
       const batch = attempts.splice(0, TURN_BATCH);
       const leases = batch.map(({ turn }) => turn.lease);
       const lost = new Set((await this.#hub.extend(this.#name, { leases }).catch(ignore))?.lost);
-      for (const attempt of batch)
-        if (lost.has(attempt.turn.lease) && this.#running.get(attempt.turn.person) === attempt)
-          attempt.abort(lostLease());
+      for (const attempt of batch) if (lost.has(attempt.turn.lease) && this.#runs(attempt)) attempt.abort(lostLease());
     }
+  }
+
+  /** Aborts a web chat's turn as soon as its person stops it. With an older hub, this fails and `#extend` does it. */
+  async #watch(attempt: Attempt): Promise<void> {
+    const { lease, account, signal } = attempt.turn;
+    while (account === undefined && this.#runs(attempt))
+      if ((await this.#hub.wait(this.#name, { lease }, { signal })).lost.length > 0 && this.#runs(attempt))
+        attempt.abort(lostLease());
+  }
+
+  #runs(attempt: Attempt): boolean {
+    return [...this.#running.values()].includes(attempt);
   }
 
   /** Lets the running turns finish for a short time, and hands the others back. */

@@ -39,12 +39,14 @@ export type ModelMessage =
   | { role: "assistant"; content: string }
   | {
       role: "user";
-      content: string | ({ type: "text"; text: string } | { type: "file"; mediaType: string; data: string })[];
+      content:
+        | string
+        | ({ type: "text"; text: string } | { type: "file"; mediaType: string; data: string; filename?: string })[];
     };
 
 /** A person's messages since their last turn, with the methods that answer them. */
 export interface Turn extends Readonly<LeasedTurn> {
-  /** Aborts when the turn has run out of time, a human has taken over, or another worker has got it. */
+  /** Aborts when the turn was stopped or has run out of time, a human has taken over, or another worker has got it. */
   readonly signal: AbortSignal;
   /**
    * Answers in the turn's conversation, and splits a long text. If an earlier attempt has sent this reply already, it
@@ -134,12 +136,15 @@ export class Attempt {
     if (typeof (options ?? {}) !== "object")
       throw invalidArgument("modelMessages takes options, such as { limit: 20 }");
     const { items } = await this.#checked(this.#hub.context(this.#endpoint, { ...options, lease }, { signal }));
-    this.#hasPictures = items.some(({ pictures }) => pictures !== undefined);
-    return items.flatMap(({ role, text, pictures }): ModelMessage[] => {
+    this.#hasPictures = items.some(({ pictures, documents }) => pictures ?? documents);
+    return items.flatMap(({ role, text, pictures = [], documents = [] }): ModelMessage[] => {
       // The AI SDK takes instructions only from the program, and rejects a system message in the conversation.
       if (role === "system") return [];
-      if (role === "assistant" || pictures === undefined) return [{ role, content: text }];
-      const files = pictures.map(({ type, data }) => ({ type: "file", mediaType: type, data }) as const);
+      const files = [...pictures, ...documents].map(
+        ({ type, data, name }: { type: string; data: string; name?: string }) =>
+          ({ type: "file", mediaType: type, data, ...(name && { filename: name }) }) as const,
+      );
+      if (role === "assistant" || files.length === 0) return [{ role, content: text }];
       return [{ role, content: [{ type: "text", text }, ...files] }];
     });
   }
@@ -173,19 +178,24 @@ export class Attempt {
    * that has ended by then is sent as a whole.
    */
   async #stream(stream: ReplyStream, fields: ReplyOptions): Promise<Message> {
+    let stored: Message | undefined;
+    let writing: Promise<unknown> = Promise.resolve();
+    const enqueue = (first: Partial<ReplyRequest>, later: Partial<ReplyRequest>): Promise<unknown> =>
+      (writing = writing.then(async () => {
+        stored = await this.#post(stored ? later : { ...fields, status: "open", ...first });
+        if (later.status === undefined && stored.status !== "open") throw ANSWERED;
+      }));
     const answer = new Answer({
+      // A channel has no place for steps, and its customer must not get them as text.
+      showSteps: async (content) => this.turn.account ?? enqueue({ content }, { delta: "", content }),
       mustBeWhole: this.#options.wholeAnswers === true,
       toolCalled: () => this.#toolCalled(),
       failedForGood: (hasRunTool) =>
         (this.isFinal ||= hasRunTool || this.#hasFallback || this.#options.wholeAnswers === true),
     });
-    let stored: Message | undefined;
-    const write = async (delta: string, offset: number, isLast: boolean): Promise<void> => {
-      const status = isLast ? "complete" : "open";
-      stored = await this.#post(
-        offset === 0 ? { ...fields, text: delta, status } : { delta, offset, ...(isLast && { status }) },
-      );
-      if (!isLast && stored.status !== "open") throw ANSWERED;
+    const write = (delta: string, offset: number, isLast: boolean): Promise<unknown> => {
+      const end = isLast && { status: "complete" as const };
+      return enqueue({ text: delta, ...end }, { delta, offset, ...end });
     };
     try {
       await pumpChunks(answer.read(stream), write, { intervalMs: DELTA_MS });

@@ -2,7 +2,7 @@
 // until every registered hub has it.
 
 /** The level that the hubs of each release register. A release needs a new level only if it adds a feature. */
-export const FEATURE_LEVELS = { "0.3.0": 1, "0.4.0": 2, "0.5.0": 3 } as const;
+export const FEATURE_LEVELS = { "0.3.0": 1, "0.4.0": 2, "0.5.0": 3, "0.6.0": 4 } as const;
 export type Release = keyof typeof FEATURE_LEVELS;
 
 export const OWN_FEATURE_LEVEL = Math.max(...Object.values(FEATURE_LEVELS));
@@ -59,6 +59,13 @@ const GATES = {
   notes: { since: "0.5.0", subject: "A note" },
   humanAgent: { since: "0.5.0" },
   messageSearch: { since: "0.5.0", subject: "Searching in messages" },
+  details: { since: "0.6.0", subject: "The details of a conversation" },
+  versions: { since: "0.6.0", subject: "A new version of a message" },
+  stop: { since: "0.6.0", subject: "Stopping an answer" },
+  historySearch: { since: "0.6.0", subject: "Searching in one history" },
+  around: { since: "0.6.0" },
+  parallel: { since: "0.6.0" },
+  steps: { since: "0.6.0", subject: "A delta with content" },
   // The hub works without these during an upgrade.
   parkedMessages: { since: "0.3.0" },
   trackedAttempts: { since: "0.3.0" },
@@ -68,6 +75,8 @@ const GATES = {
   damageReports: { since: "0.4.0" },
   optOutErasure: { since: "0.4.0" },
   largeBacklogs: { since: "0.5.0" },
+  copied: { since: "0.6.0" },
+  leaseWaits: { since: "0.6.0" },
 } as const satisfies Record<string, Gate>;
 
 export type Feature = keyof typeof GATES;

@@ -292,7 +292,7 @@ export class Delivery {
     await backlogs.opened().catch((error: unknown) => {
       if (!isStoreFull(error)) throw error;
     });
-    engine.attach(this.#eraser);
+    engine.attach(this.#eraser, this.turns);
     this.#keepers.defer(() => engine.attach(undefined));
     this.#startJobs();
     // A restore can bring back erased people's messages in group chats. If this fails, the background job retries it.

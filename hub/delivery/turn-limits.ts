@@ -10,7 +10,15 @@ export const NEXT_DEFAULTS = {
 } as const;
 
 /** The names of `TurnRules`. */
-export const TURN_RULES = ["groups", "silenceMs", "loopLimit", "outageMs", "fallbackText", "handOver"] as const;
+export const TURN_RULES = [
+  "groups",
+  "silenceMs",
+  "loopLimit",
+  "outageMs",
+  "fallbackText",
+  "handOver",
+  "parallel",
+] as const;
 
 /** The most turns in one response, and the most leases in one request. */
 export const TURN_BATCH = 500;
@@ -22,6 +30,10 @@ export const TURN_LIMITS = {
   /** The limits on the waiting messages of one person in a web chat. */
   visitorMessages: 500,
   visitorBytes: 2 ** 20,
+  /** The conversations of one person that can be answered at once. */
+  parallel: 8,
+  /** The part of a text file that a model gets. */
+  textBytes: 256 * 1024,
   pictureBytes: 5 * 2 ** 20,
   picturesBytes: 10 * 2 ** 20,
 } as const;

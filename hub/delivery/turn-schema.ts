@@ -43,6 +43,7 @@ const TurnRules = Type.Object({
   handOver: optional(
     Type.Boolean({ description: "Hands a person to a human when the bot has failed to answer them." }),
   ),
+  parallel: integer(1, TURN_LIMITS.parallel, "Answers up to this many conversations of one person at once."),
 });
 export type TurnRules = Static<typeof TurnRules>;
 
@@ -99,6 +100,8 @@ export type LeasesReport = Static<typeof LeasesReport>;
 export const HandOverRequest = Type.Object({ lease }, CLOSED);
 export type HandOverRequest = Static<typeof HandOverRequest>;
 
+export const WaitRequest = Type.Object({ lease }, CLOSED);
+
 export const FailRequest = Type.Object(
   {
     lease,
@@ -140,17 +143,25 @@ export const ContextRequest = Type.Object(
     ),
     linked: optional(LINKED),
     pictures: optional(Type.Boolean({ description: "`false` only names pictures, for a model that takes only text." })),
+    documents: optional(
+      Type.Enum(["text", "all"], {
+        description: "`text` adds the content of text files, and `all` also attaches PDFs.",
+      }),
+    ),
   },
   CLOSED,
 );
 export type ContextRequest = Static<typeof ContextRequest>;
+
+const encodedFields = { type: text("The media type."), data: text("In base64.") };
 
 export const TurnContext = Type.Object({
   items: Type.Array(
     Type.Object({
       role: Type.Enum(["user", "assistant", "system"]),
       text: text("The text, with a line in brackets for each file, order, quote or other part."),
-      pictures: optional(Type.Array(Type.Object({ type: text("The media type."), data: text("In base64.") }))),
+      pictures: optional(Type.Array(Type.Object(encodedFields))),
+      documents: optional(Type.Array(Type.Object({ ...encodedFields, name: text("The file name.") }))),
     }),
     { description: "The conversation as a model should see it, oldest first. It ends with the turn's messages." },
   ),

@@ -1,8 +1,10 @@
 import type { Flusher } from "./files/flusher.ts";
 import { deleteMatching } from "./files/removal.ts";
-import { isLive, type Row } from "./model/row.ts";
+import { hasContent, type Row } from "./model/row.ts";
 import { channelDenial, checkAttachmentNotOfChannel, isOfChannel } from "./partition/own-messages.ts";
-import { lacksConversation } from "./partition/reads.ts";
+import { overlaps } from "./parquet/layout.ts";
+import { clearDetails, findDetails, readableDetails } from "./partition/details.ts";
+import { type FileFilter, lacksConversation } from "./partition/reads.ts";
 import type { Runner } from "./partition/runner.ts";
 import { deleteMessage } from "./partition/writes.ts";
 
@@ -22,14 +24,20 @@ export function defineDeletions(runner: Runner, flusher: Flusher, isByPerson: bo
       const startOffset = person.partition.writer.offset;
       let spared = 0;
       const matches = (row: Row): boolean => {
-        if (row.conversation !== conversation || !isLive(row)) return false;
+        if (row.conversation !== conversation || !hasContent(row)) return false;
         const isSpared = isByPerson && isOfChannel(row);
         if (isSpared) spared += 1;
         return !isSpared;
       };
       try {
-        const deleted = await deleteMatching(person, flusher, lacksConversation(person, conversation), matches);
+        // The summary of a file does not count earlier versions.
+        const { branches = [] } = (await readableDetails(person, conversation)).details;
+        const skips: FileFilter = async (file) =>
+          !branches.some(({ position, last }) => overlaps(file, { first: position, last })) &&
+          lacksConversation(person, conversation)(file);
+        const deleted = await deleteMatching(person, flusher, skips, matches);
         if (deleted === 0 && spared > 0) throw channelDenial(`The conversation "${conversation}"`, "delete");
+        await person.writing.run(async () => clearDetails(person, await findDetails(person, conversation), false));
         return spared;
       } finally {
         await runner.finishWrite(person, startOffset, false);

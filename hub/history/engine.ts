@@ -11,9 +11,9 @@ import type {
   Acting,
   Appended,
   AppendOptions,
+  Attached,
   Backend,
   Covering,
-  Download,
   ErasureReport,
   Following,
   FollowOptions,
@@ -26,6 +26,8 @@ import type {
 } from "./model/backend.ts";
 import { runBackgroundJobs } from "./background.ts";
 import { defineBackup } from "./backup/save.ts";
+import { Conversations } from "./conversations/details.ts";
+import { checkedConversationList, checkedList } from "./conversations/lists.ts";
 import { defineConversion } from "./files/conversion.ts";
 import { type Erased, Eraser } from "./erasure/eraser.ts";
 import type { ExportScope } from "./exports.ts";
@@ -33,7 +35,7 @@ import { Feed } from "./follow/feed.ts";
 import { FileTransfers } from "./files/file-transfers.ts";
 import { Flusher } from "./files/flusher.ts";
 import { Followers } from "./follow/followers.ts";
-import type { Dependents } from "./partition/services.ts";
+import type { Answerers, Dependents } from "./partition/services.ts";
 import { Groups } from "./partition/groups.ts";
 import { checked, checkedMessages, checkedName, checkedPatch, checkedUpload } from "./model/input.ts";
 import type { PersonKey } from "./keys/keys.ts";
@@ -58,6 +60,7 @@ export class Engine implements Backend {
   readonly links: Links;
   readonly linkedPages: LinkedPages;
   readonly notes: Notes;
+  readonly details: Conversations;
   readonly directory: PeopleDirectory;
   readonly across: Across;
   readonly erasures: Erasures;
@@ -100,6 +103,7 @@ export class Engine implements Backend {
     this.finishErasures = () => eraser.finishAll();
     this.revocations = erasures.revocations;
     this.hubs = people.services.hubs;
+    this.details = new Conversations(this.hubs, runner, (name) => this.pseudonymOf(name));
     this.transfers = new FileTransfers(people, runner);
     this.followAll = allEventsOf(this.hubs, broadcast);
     this.#broadcast = broadcast;
@@ -131,6 +135,9 @@ export class Engine implements Backend {
     const { idempotencyKey, onConflict } = checked("options", schema.AppendOptions, options);
     if (idempotencyKey !== undefined) checkedName("idempotencyKey", idempotencyKey);
     if (messages.some(({ choice }) => choice !== undefined)) this.hubs.require("choice");
+    const last = messages.findLastIndex(({ replaces }) => replaces !== undefined);
+    if (last > 0) throw invalidArgument(`messages[${last}] has replaces. Make it the first message of its batch`);
+    if (last === 0) this.hubs.require("versions");
     if (messages.some(({ copyTo }) => copyTo?.includes(name)))
       throw invalidArgument(
         "copyTo includes the person whose history already stores the message. List only the other members",
@@ -168,7 +175,7 @@ export class Engine implements Backend {
   }
 
   async list(name: string, given: schema.ListOptions = {}): Promise<schema.MessagePage> {
-    const options = checked("options", schema.ListOptions, given);
+    const options = checkedList(this.hubs, given);
     if (options.linked === true) return parsed(await this.listJson(name, options)) as schema.MessagePage;
     return this.#owner.list(this.pseudonymOf(name), options) as Promise<schema.MessagePage>;
   }
@@ -179,14 +186,14 @@ export class Engine implements Backend {
     given: schema.ListOptions,
     { may, within }: Covering = {},
   ): ReturnType<Operations["list"]> {
-    const [pseudonym, options] = [this.pseudonymOf(name), { ...checked("options", schema.ListOptions, given), within }];
+    const [pseudonym, options] = [this.pseudonymOf(name), { ...checkedList(this.hubs, given), within }];
     if (options.linked !== true) return this.#owner.list(pseudonym, { ...options, asJson: true });
     const missing = options.partial === true ? [] : undefined;
     return this.linkedPages.messages(await this.links.groupOf(name, may, missing), { ...options, missing });
   }
 
   async conversations(name: string, given: schema.ConversationOptions = {}): Promise<schema.Page<schema.Conversation>> {
-    const options = checked("options", schema.ConversationOptions, given);
+    const options = checkedConversationList(this.hubs, given);
     if (options.linked === true)
       return parsed(await this.conversationsJson(name, options)) as schema.Page<schema.Conversation>;
     return this.#owner.conversations(this.pseudonymOf(name), options) as Promise<schema.Page<schema.Conversation>>;
@@ -199,13 +206,17 @@ export class Engine implements Backend {
     { may, within }: Covering = {},
   ): ReturnType<Operations["conversations"]> {
     const pseudonym = this.pseudonymOf(name);
-    const options = { ...checked("options", schema.ConversationOptions, given), within };
+    const options = { ...checkedConversationList(this.hubs, given), within };
     if (options.linked !== true) return this.#owner.conversations(pseudonym, { ...options, asJson: true });
     const missing = options.partial === true ? [] : undefined;
     return this.linkedPages.page(await this.links.groupOf(name, may, missing), "conversations", {
       ...options,
       missing,
     });
+  }
+
+  async search(name: string, given: schema.HistorySearch, by?: Within): Promise<schema.MatchPage> {
+    return this.#owner.search(this.pseudonymOf(name), given, by);
   }
 
   async people(options: schema.PeopleOptions = {}): Promise<schema.Page<schema.PersonInfo>> {
@@ -252,9 +263,9 @@ export class Engine implements Backend {
     this.#people.services.space = space;
   }
 
-  /** Lets the delivery take part in the removal of people. */
-  attach(dependents: Dependents | undefined): void {
-    this.#people.services.dependents = dependents;
+  /** Lets the delivery take part in the removal of people, and in stopping answers. */
+  attach(dependents: Dependents | undefined, answerers?: Answerers): void {
+    Object.assign(this.#people.services, { dependents, answerers });
   }
 
   /** Runs work for every person who has a history. */
@@ -288,9 +299,15 @@ export class Engine implements Backend {
     return this.transfers.upload(checkedName("person", name), content, checkedUpload(given));
   }
 
-  async download(name: string, id: string, by?: Within): Promise<Download> {
+  async download(name: string, id: string, by?: Within): Promise<Attached> {
     await this.#checkReach(name, "readFile", id, by);
     return this.transfers.download(checkedName("person", name), checkedName("id", id));
+  }
+
+  async forwardFile(name: string, given: schema.ForwardRequest): Promise<schema.FileInfo> {
+    const { from, id } = checked("request", schema.ForwardRequest, given);
+    const { content, ...file } = await this.download(from, id);
+    return this.transfers.upload(checkedName("person", name), content, file);
   }
 
   async deleteFile(name: string, id: string, by?: Acting): Promise<void> {

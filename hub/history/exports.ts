@@ -3,7 +3,8 @@ import { Stream } from "../cluster/stream.ts";
 import type { FileTransfers } from "./files/file-transfers.ts";
 import type { Download } from "./model/backend.ts";
 import { missingField, type MissingPerson, requireComplete } from "./model/partial.ts";
-import { isLive } from "./model/row.ts";
+import { isKept } from "./model/details.ts";
+import { isLive, messageOf } from "./model/row.ts";
 import type { ExportOptions, PersonInfo } from "./model/schema.ts";
 import { personSlice } from "../load/time-slices.ts";
 import type { LoadedPeople } from "./partition/loaded-people.ts";
@@ -24,6 +25,8 @@ interface PageRequest {
   readonly first: number;
   readonly last: number;
   readonly isPartial?: boolean;
+  /** Asks for the earlier versions and the details of conversations, instead of the live messages. */
+  readonly isHidden?: boolean;
 }
 
 /** The part of the directory that the caller may see. */
@@ -37,6 +40,8 @@ interface Page {
   /** The position at which the next page begins. */
   readonly next: number;
   readonly missing?: readonly MissingPerson[];
+  /** Whether the page has passed over an earlier version or a conversation's details. */
+  readonly hasHidden?: boolean;
 }
 
 export interface ExportScope extends Scope, Pick<ExportOptions, "partial"> {
@@ -60,10 +65,14 @@ export function defineExport(
   const page = runner.defineRead("exportPage", readPage);
   /** Prepares the export of one history up to position `last`, by default its last when the export reaches it. */
   function exported(pseudonym: string, historyId: string | undefined, view: View, last?: number): Exported {
-    async function* read(isPartial = false): AsyncGenerator<string[]> {
+    let hasHidden = false;
+    async function* read(isPartial = false, isHidden = false): AsyncGenerator<string[]> {
+      if (isHidden && !hasHidden) return;
       const skipped: MissingPerson[] = [];
       for (let first = 1; first <= (last ?? 0);) {
-        const { lines, next, missing = [] } = await page(pseudonym, { historyId, first, last: last ?? 0, isPartial });
+        const found = await page(pseudonym, { historyId, first, last: last ?? 0, isPartial, isHidden });
+        const { lines, next, missing = [] } = found;
+        hasHidden ||= found.hasHidden === true;
         skipped.push(...missing);
         yield lines;
         first = next;
@@ -100,17 +109,25 @@ export function defineExport(
 
 const erased = (): ConcordError => new ConcordError("CONCORD_NOT_FOUND", "The person was erased during the read");
 
-async function readPage(person: Person, { historyId, first, last, isPartial }: PageRequest): Promise<Page> {
+async function readPage(
+  person: Person,
+  { historyId, first, last, isPartial, isHidden = false }: PageRequest,
+): Promise<Page> {
   const missing = isPartial === true ? [] : undefined;
   const block = await blockAt(person, first, despiteUnreadable(person, missing));
   if (person.key?.id !== historyId) throw erased();
   const lines: string[] = [];
   let characters = 0;
+  let hasHidden = false;
+  const pageUpTo = (next: number): Page => ({ lines, next, hasHidden, ...missingField(missing) });
   for (const row of block.rows) {
-    if (row.position < first || row.position > last || !isLive(row)) continue;
-    if (characters >= PAGE_CHARACTERS) return { lines, next: row.position, ...missingField(missing) };
+    if (row.position < first || row.position > last) continue;
+    const isKeptRow = !isLive(row) && isKept(messageOf(row));
+    hasHidden ||= isKeptRow;
+    if (isHidden ? !isKeptRow : !isLive(row)) continue;
+    if (characters >= PAGE_CHARACTERS) return pageUpTo(row.position);
     lines.push(row.json);
     characters += row.json.length;
   }
-  return { lines, next: Math.min(block.last, last) + 1, ...missingField(missing) };
+  return pageUpTo(Math.min(block.last, last) + 1);
 }

@@ -47,7 +47,9 @@ export { firstIndex } from "./parquet/layout.ts";
 export { authorOf } from "./model/author.ts";
 export { settledUpTo } from "./people/handling.ts";
 export { showsCountry, sideOf } from "./partition/activity.ts";
-export type { Dependents, Extent, Forgotten, Removed } from "./partition/services.ts";
+export { noteFailedAnswer } from "./partition/answers.ts";
+export { readableDetails } from "./partition/details.ts";
+export type { Answerers, Dependents, Extent, Forgotten, Removed } from "./partition/services.ts";
 export { placeOf } from "./partition/own-messages.ts";
 export type { Person } from "./partition/person.ts";
 export {

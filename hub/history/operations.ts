@@ -1,10 +1,11 @@
+import { defineAppend } from "./conversations/posts.ts";
+import { defineSearch } from "./conversations/search.ts";
 import { defineDeletions } from "./deletions.ts";
 import { defineExport } from "./exports.ts";
-import type { Acting, AppendOptions, SqlFormat, UpdateOptions } from "./model/backend.ts";
+import type { SqlFormat, UpdateOptions } from "./model/backend.ts";
 import type { Eraser } from "./erasure/eraser.ts";
 import type { FileTransfers } from "./files/file-transfers.ts";
 import type { Flusher } from "./files/flusher.ts";
-import type { MessageInput } from "./model/messages.ts";
 import { checkReach } from "./partition/own-messages.ts";
 import { listConversations, listMessages } from "./partition/pages.ts";
 import type { LoadedPeople } from "./partition/loaded-people.ts";
@@ -16,7 +17,7 @@ import type { Notes } from "./people/notes.ts";
 import type { Runner } from "./partition/runner.ts";
 import type { MessagePatch, SqlQuery } from "./model/schema.ts";
 import type { SqlRunner } from "./sql/runner.ts";
-import { appendMessages, updateMessage } from "./partition/writes.ts";
+import { updateMessage } from "./partition/writes.ts";
 
 export interface OperationParts {
   readonly people: LoadedPeople;
@@ -27,11 +28,6 @@ export interface OperationParts {
   readonly eraser: Eraser;
   readonly sql: SqlRunner;
   readonly transfers: FileTransfers;
-}
-
-interface Append extends AppendOptions, Acting {
-  readonly name: string;
-  readonly messages: readonly MessageInput[];
 }
 
 interface Sql {
@@ -53,7 +49,7 @@ export function defineOperations({
   sql,
   transfers,
 }: OperationParts) {
-  const { hubs } = people.services;
+  const { hubs, keys } = people.services;
   const flush = async (number: number): Promise<void> => flusher.flushAll([await people.running(number)]);
   const defineUpdate = (name: "update" | "attach") =>
     runner.defineWrite(name, (person, { id, patch, ...options }: { id: string; patch: MessagePatch } & UpdateOptions) =>
@@ -65,9 +61,8 @@ export function defineOperations({
       return eraser.erase(person, name, endsOptOut).finally(() => sql.forget(cacheKey));
     });
   return {
-    append: runner.defineWrite("append", (person, { name, messages, ...options }: Append) =>
-      appendMessages(person, name, messages, options),
-    ),
+    append: defineAppend(runner, transfers, (name) => keys.pseudonymOf(name)),
+    search: defineSearch(hubs, runner),
     update: defineUpdate("update"),
     // A 0.2.0 hub would store `attach` as a message field. A separate work name makes it reject the patch instead.
     attach: defineUpdate("attach"),

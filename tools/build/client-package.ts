@@ -10,6 +10,7 @@ const DIRECTORY = "concord-client";
 const TYPES = {
   client: "node/client/index.d.ts",
   hub: "hub/client/index.d.ts",
+  chat: "hub/chat/index.d.ts",
   keyv: "node/adapters/keyv.d.ts",
   openfeature: "node/adapters/openfeature.d.ts",
 };
@@ -31,6 +32,7 @@ function manifest(): object {
     exports: {
       ".": { types: `./types/${TYPES.client}`, default: "./client.js" },
       "./hub": { types: `./types/${TYPES.hub}`, node: "./hub.js", default: "./hub.browser.js" },
+      "./chat": { types: `./types/${TYPES.chat}`, default: "./chat.js" },
       "./keyv": { types: `./types/${TYPES.keyv}`, default: "./keyv.js" },
       "./openfeature": { types: `./types/${TYPES.openfeature}`, default: "./openfeature.js" },
     },

@@ -86,16 +86,34 @@ const withoutStatuses: Plugin = {
   },
 };
 
-/** Bundles the hub's client for runtimes without the modules of Node.js, and returns the modules in it. */
-async function bundleForBrowsers(directory: string): Promise<string[]> {
+/** The errors that a browser's client creates without a message. Those of the hub arrive with their own. */
+const DEFAULT_MESSAGES = ["INTERNAL", "TOKEN_INVALID", "PERMISSION_DENIED", "CANCELLED", "STOPPED", "UNHEALTHY"];
+
+/** The other rows of the table describe the store's errors. In a page, their code stands in for their message. */
+const withoutMessages: Plugin = {
+  name: "without-messages",
+  transform: (code, id) =>
+    id.endsWith("common/errors.ts")
+      ? code
+          .replace(/(CONCORD_(\w+): (?:failed\(|\{\s+message:)\s*)(["']).*\3/g, (row, start: string, name: string) =>
+            DEFAULT_MESSAGES.includes(name) ? row : `${start}""`,
+          )
+          .replace("ERROR_TABLE[code].message", "(ERROR_TABLE[code].message || code)")
+      : code,
+};
+
+export const BROWSER_PLUGINS: Plugin[] = [disposalSymbols, withoutMessages, withoutStatuses];
+
+/** Bundles an export for runtimes without the modules of Node.js, and returns the modules in it. */
+async function bundleForBrowsers(directory: string, input: string, name: string): Promise<string[]> {
   const { output } = await build({
     cwd: ROOT,
-    input: "hub/client/browser.ts",
+    input,
     platform: "browser",
-    plugins: [disposalSymbols, withoutStatuses],
+    plugins: BROWSER_PLUGINS,
     transform: { target: "es2022" },
     output: {
-      file: join(ROOT, "dist", directory, "hub.browser.js"),
+      file: join(ROOT, "dist", directory, name),
       format: "esm",
       banner: licencesIn,
       comments: { jsdoc: false },
@@ -114,7 +132,8 @@ export async function buildExports(directory: string, further: Record<string, st
     { ...CLIENTS, ...further },
     { plugins: [peers, withoutRequire, runtimeChecks], define },
   );
-  return [...modules, ...(await bundleForBrowsers(directory))];
+  const client = await bundleForBrowsers(directory, "hub/client/browser.ts", "hub.browser.js");
+  return [...modules, ...client, ...(await bundleForBrowsers(directory, "hub/chat/index.ts", "chat.js"))];
 }
 
 export const buildLibrary = (): Promise<string[]> => buildExports("library", EMBEDDED);

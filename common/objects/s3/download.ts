@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { GetObjectCommand, type GetObjectCommandOutput, ListObjectsV2Command } from "@aws-sdk/client-s3";
 import { backoffMs, withJitter } from "../../timing.ts";
 import { locationError } from "../location.ts";
+import { sliced } from "../slices.ts";
 import type { Bucket } from "./bucket.ts";
 import { BucketFailure } from "./failure.ts";
 
@@ -11,9 +12,14 @@ const INTERRUPTIONS_MAX = 8;
 const PAUSE_MS = 200;
 
 /** Streams an object without a total time limit. If the connection breaks, it resumes with a range request. */
-export async function download(bucket: Bucket, key: string): Promise<AsyncIterable<Uint8Array>> {
-  return bytesOf(bucket, key, await get(bucket, key));
+export async function download(bucket: Bucket, key: string, start = 0): Promise<AsyncIterable<Uint8Array>> {
+  const first = await get(bucket, key, start > 0 ? { Range: `bytes=${start}-` } : {});
+  // A service that ignores ranges sends the whole object.
+  return sliced(bytesOf(bucket, key, first), start - startOf(first));
 }
+
+const startOf = ({ ContentRange = "" }: GetObjectCommandOutput): number =>
+  Number(/^bytes (\d+)-/.exec(ContentRange)?.[1] ?? 0);
 
 /**
  * Requests an object. Ceph responds with 403 for a missing one if the credentials may list only a prefix, so a listing
@@ -70,7 +76,8 @@ export async function* bytesOf(bucket: Bucket, key: string, first: GetObjectComm
 async function* resumed(bucket: Bucket, Key: string, first: GetObjectCommandOutput): AsyncGenerator<Uint8Array> {
   const { ContentLength: length = Infinity, ETag } = first;
   let { Body: body } = first;
-  let at = 0;
+  const start = startOf(first);
+  let at = start;
   for (let interruptions = 0; ; interruptions += 1) {
     try {
       for await (const chunk of body as AsyncIterable<Uint8Array>) {
@@ -80,7 +87,7 @@ async function* resumed(bucket: Bucket, Key: string, first: GetObjectCommandOutp
       }
       return;
     } catch (error) {
-      if (at >= length) return;
+      if (at >= start + length) return;
       if (interruptions === INTERRUPTIONS_MAX) throw error;
     }
     await sleep(withJitter(backoffMs(interruptions, PAUSE_MS)));

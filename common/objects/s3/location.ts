@@ -60,13 +60,13 @@ function objectLocation(bucket: Bucket, name: string, key: string, small?: Timeo
   const formerKey = bucket.formerKey(key);
   const guardedObject = (at: string, guard?: Guard): GuardedObject | undefined =>
     guard && new GuardedObject(bucket, at, guard);
-  const read = (from: string) => guarded(`Cannot read "${name}"`, () => download(bucket, from));
+  const read = (from: string, start?: number) => guarded(`Cannot read "${name}"`, () => download(bucket, from, start));
   return {
     name,
-    read: () =>
-      read(key).catch((error: unknown) => {
+    read: (start) =>
+      read(key, start).catch((error: unknown) => {
         if (formerKey === undefined || !isMissing(error)) throw error;
-        return read(formerKey);
+        return read(formerKey, start);
       }),
     write: (bytes, guard) =>
       guarded(`Cannot write "${name}"`, () =>

@@ -12,7 +12,7 @@ import type { Acting, Following } from "../../history/model/backend.ts";
 import { checkedName } from "../../history/model/input.ts";
 import { withoutContent } from "../../history/model/messages.ts";
 import { conversationDenial } from "../../history/model/visibility.ts";
-import type { Message } from "../../history/model/schema.ts";
+import type { ConversationInfo, Message } from "../../history/model/schema.ts";
 import { type Action, Audit } from "./audit.ts";
 import {
   accountKey,
@@ -25,14 +25,15 @@ import {
   type Permission,
   PERSON_VERBS,
   personKey,
+  type PersonVerb,
   type Verb,
   VERBS,
 } from "./caller.ts";
 import { clientAddress } from "./client-address.ts";
 import type { StoreAddress } from "./members.ts";
-import { actingOf, isLimitable, isNarrow, mayPost, reaches } from "./narrow-tokens.ts";
+import { actingOf, isLimitable, isManaging, isNarrow, manages, hasNarrowVerb, reaches } from "./narrow-tokens.ts";
 import { claimsLimits, type PersonIssuer, PersonTokens } from "./person-tokens.ts";
-import { Rate } from "./rates.ts";
+import { PersonRates, Rate } from "./rates.ts";
 import { SignIns } from "./sign-ins.ts";
 import { Users } from "./users.ts";
 
@@ -82,12 +83,21 @@ export interface Admission extends Demand {
 const EVERYBODY: Caller = { readsAll: true, may: () => true };
 const NAME_USES: Readonly<Record<string, NameUse>> = {
   upload: "upload",
+  forwardFile: "upload",
   createToken: "token",
   erase: "whole",
   export: "whole",
 };
 /** The operations that create a history or prepare one. They treat a name without a channel prefix as an exact name. */
-const STARTING = new Set(["append", "upload", "importSalt", "createToken"]);
+const STARTING = new Set(["append", "upload", "forwardFile", "updateConversation", "importSalt", "createToken"]);
+/** The permissions that a caller needs in order to put a verb into a person's token. */
+const NEEDED_FOR: Readonly<Record<PersonVerb, readonly Verb[]>> = {
+  read: ["read"],
+  post: ["write"],
+  manage: ["write", "delete"],
+  write: ["write"],
+  delete: ["delete"],
+};
 const BEARER = /^bearer +([!-~]+)$/i;
 export const tokenOf = (authorization = ""): string | undefined => BEARER.exec(authorization)?.[1];
 
@@ -102,7 +112,8 @@ export class Access {
   readonly #hubs: Hubs | undefined;
   readonly #users: Users;
   readonly #personTokens: PersonTokens;
-  readonly #rates: Readonly<Record<"person" | "user" | "total", Rate>>;
+  readonly #personRates: PersonRates;
+  readonly #rates: Readonly<Record<"user" | "total", Rate>>;
 
   constructor(options: AccessOptions) {
     const { secrets, logger } = options;
@@ -120,8 +131,8 @@ export class Access {
       options.personIssuer,
       logger,
     );
+    this.#personRates = new PersonRates(options.personRate, options.hubs);
     this.#rates = {
-      person: new Rate("--person-rate", options.personRate, options.hubs),
       user: new Rate("--user-rate", options.userRate, options.hubs),
       total: new Rate("--total-rate", options.totalRate, options.hubs),
     };
@@ -137,7 +148,7 @@ export class Access {
     if (isNarrow(admission.caller)) this.#hubs?.require("narrowTokens");
     // The caller's own limit comes first, so that a caller who exceeds it cannot use up the total.
     const { person, user } = admission.caller;
-    if (person !== undefined) await this.#rates.person.count(person);
+    if (person !== undefined) await this.#personRates.count(person, demand);
     if (user !== undefined) await this.#rates.user.count(user);
     await this.#rates.total.count("");
     return admission;
@@ -181,11 +192,29 @@ export class Access {
 
   /** Returns the other person of a link, on whom the caller needs `write` too. */
   async linkedNamed(admission: Admission, given: string): Promise<string> {
-    if (admission.caller.person !== undefined)
-      this.#deny(admission, "A person's token cannot change links. Use a user's token");
+    this.checkNotPerson(admission, "change links");
     const { person } = await this.memberNamed(admission, checkedName("person", given));
     this.#require({ ...admission, person }, "write");
     return person;
+  }
+
+  /** Returns the person whose file is forwarded, whom the caller must be permitted to read. */
+  async sourceNamed(admission: Admission, name: string): Promise<string> {
+    const source = await this.#resolved({ ...admission, operation: "download", permission: "read", person: name });
+    const { person = name } = source;
+    this.#require({ ...admission, person }, "read");
+    return person;
+  }
+
+  checkNotPerson(admission: Admission, action: string): void {
+    if (admission.caller.person !== undefined)
+      this.#deny(admission, `A person's token cannot ${action}. Use a user's token`);
+  }
+
+  /** Throws if the caller has a person's token without the verb `manage`. */
+  checkManaging(admission: Admission): void {
+    if (admission.caller.person !== undefined && !manages(admission.caller))
+      this.#deny(admission, "The person's token lacks the verb manage. Request one that has it");
   }
 
   /** Throws unless the caller may send with each of these accounts, whether or not it exists. */
@@ -208,6 +237,11 @@ export class Access {
   /** Removes the content from a stored message unless the caller may read its person. */
   visible({ caller }: Admission, message: Message): Message {
     return caller.may("read", personKey(message.person)) ? message : withoutContent(message);
+  }
+
+  /** Like `visible`, for the details of a conversation of the admitted person. */
+  visibleDetails({ caller, person = "" }: Admission, info: ConversationInfo): ConversationInfo {
+    return caller.may("read", personKey(person)) ? info : { name: info.name, changed: info.changed };
   }
 
   /** Runs a change within the limits of a person's token, and audits a denial. */
@@ -234,7 +268,7 @@ export class Access {
   /** Issues a person's token with no verb that the caller lacks. The request must match `TokenRequest`. */
   async createToken(admission: Admission, person: string, request: TokenRequest): Promise<PersonToken> {
     const verbs = PERSON_VERBS.filter((verb) => (request.verbs ?? ["read"]).includes(verb));
-    for (const verb of verbs) this.#require({ ...admission, person }, verb === "post" ? "write" : verb);
+    for (const needed of verbs.flatMap((verb) => NEEDED_FOR[verb])) this.#require({ ...admission, person }, needed);
     const { conversations } = request;
     conversations?.forEach((name, at) => checkedName(`conversations[${at}]`, name));
     if (conversations !== undefined || verbs.includes("post")) this.#hubs?.require("narrowTokens");
@@ -282,7 +316,7 @@ export class Access {
     const isPermitted = (name: string): boolean => {
       if (permission === "admin") return caller.may("read", ADMIN_KEY);
       if (permission === "token" && caller.person !== undefined) return false;
-      if (mayPost(caller, operation, name)) return true;
+      if (hasNarrowVerb(caller, operation, name)) return true;
       return VERBS.some((verb) => [verb, "token"].includes(permission) && caller.may(verb, personKey(name)));
     };
     const [only, another] = fits;
@@ -332,7 +366,10 @@ export class Access {
         admission,
         "A token that is limited to conversations cannot use this route. Use one without the limit",
       );
-    if (permission === "any" || mayPost(caller, operation, person)) return;
+    if (isManaging(operation)) this.checkManaging(admission);
+    if (caller.person !== undefined && operation === "searchMessages")
+      this.#deny(admission, "A person's token cannot search all people. Use /v1/people/{person}/search");
+    if (permission === "any" || hasNarrowVerb(caller, operation, person)) return;
     if (caller.person !== undefined && (permission === "token" || permission === "send"))
       this.#deny(
         admission,

@@ -1,7 +1,10 @@
 export const VERBS = ["read", "write", "delete"] as const;
 export type Verb = (typeof VERBS)[number];
-/** The verbs of a person's token. `post` is the subset of `write` that adds and edits the person's own messages. */
-export const PERSON_VERBS = ["read", "post", "write", "delete"] as const;
+/**
+ * The verbs of a person's token. `post` is the subset of `write` that adds and edits the person's own messages.
+ * `manage` renames and deletes conversations, and makes and chooses versions.
+ */
+export const PERSON_VERBS = ["read", "post", "manage", "write", "delete"] as const;
 export type PersonVerb = (typeof PERSON_VERBS)[number];
 
 /**

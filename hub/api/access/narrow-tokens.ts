@@ -4,11 +4,16 @@ import type { Caller } from "./caller.ts";
 // The routes of tokens that have `post` or `conversations`. A new route is closed to them until it is listed here.
 
 /** The operations for which `post` is enough. `own-messages.ts` decides what they may store. */
-const POSTING = ["append", "update", "upload"];
+const POSTING = ["append", "update", "upload", "stop", "markRead"];
+
+/** The operations for which a person's token needs `manage`. */
+const MANAGING = ["updateConversation", "regenerate", "chooseVersion"];
 
 /** The operations whose handlers keep a token within its conversations. */
 const LIMITABLE = [
   ...POSTING,
+  ...MANAGING,
+  ...["getConversation", "listMembers", "search", "forwardFile"],
   ...["me", "list", "get", "conversations", "follow", "download", "delete", "deleteConversation", "deleteFile"],
 ];
 
@@ -17,9 +22,15 @@ const onlyPosts = ({ verbs }: Caller): boolean => verbs?.includes("post") === tr
 /** Returns whether a token is limited by `post` or `conversations`, which 0.2.0 hubs do not support. */
 export const isNarrow = (caller: Caller): boolean => caller.conversations !== undefined || onlyPosts(caller);
 
-/** Returns whether `post` takes the place of `write` in a request. */
-export const mayPost = (caller: Caller, operation: string, person: string): boolean =>
-  person === caller.person && onlyPosts(caller) && POSTING.includes(operation);
+export const manages = ({ verbs }: Caller): boolean => verbs?.includes("manage") === true;
+
+export const isManaging = (operation: string): boolean => MANAGING.includes(operation);
+
+/** Returns whether `post` or `manage` takes the place of the route's permission in a request. */
+export const hasNarrowVerb = (caller: Caller, operation: string, person: string): boolean =>
+  person === caller.person &&
+  ((onlyPosts(caller) && POSTING.includes(operation)) ||
+    (manages(caller) && (isManaging(operation) || operation === "deleteConversation")));
 
 export const isLimitable = (operation: string): boolean => LIMITABLE.includes(operation);
 

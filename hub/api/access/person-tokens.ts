@@ -22,6 +22,10 @@ const PROVIDER_CLOCK_TOLERANCE_SECONDS = 5;
 export interface PersonIssuer {
   readonly url: string;
   readonly audience: string;
+  /** The claim that lists the verbs. @default "verbs" */
+  readonly verbsClaim?: string | undefined;
+  /** The verbs of a token that lists none. @default ["read"] */
+  readonly verbs?: readonly PersonVerb[] | undefined;
   /** Provides `HTTPS_PROXY` and `NO_PROXY`. */
   readonly env: Environment;
 }
@@ -76,7 +80,7 @@ export class PersonTokens {
       const options = { issuer, audience, requiredClaims, clockTolerance: PROVIDER_CLOCK_TOLERANCE_SECONDS };
       const { payload } = await jwtVerify(token, provider.keys, options);
       if (payload.iat !== undefined) this.#revocations.noteIssued(1000 * payload.iat);
-      return await this.#checked(callerOf(payload), payload, undefined);
+      return await this.#checked(callerOf({ ...payload, verbs: verbsIn(payload, provider) }), payload, undefined);
     } catch (error) {
       if (ConcordError.is(error)) throw error;
       const reason = error instanceof errors.JWTExpired ? "has expired" : `is invalid (${(error as Error).message})`;
@@ -149,8 +153,18 @@ export function claimsLimits(token: string): boolean {
 const isListOfNames = (value: unknown): value is string[] =>
   Array.isArray(value) && value.every((name) => typeof name === "string");
 
+/** Reads a provider's claim, which is a list or, like `scope`, a text. */
+function verbsIn(payload: JWTPayload, { verbsClaim = "verbs", verbs: otherwise }: PersonIssuer): unknown {
+  const claim = Object.hasOwn(payload, verbsClaim) ? payload[verbsClaim] : undefined;
+  const words = typeof claim === "string" ? claim.split(/[\s,]+/) : claim;
+  // Another claim also has words that are not about the hub, such as `openid`.
+  const isSilent = verbsClaim !== "verbs" && Array.isArray(words) && !PERSON_VERBS.some((verb) => words.includes(verb));
+  return words === undefined || isSilent ? otherwise : words;
+}
+
 function callerOf({ sub: person, exp = 0, verbs = ["read"], conversations }: JWTPayload, tokenId?: string): Caller {
-  if (typeof person !== "string" || !Array.isArray(verbs)) throw new Error("sub must be a string, and verbs an array");
+  if (typeof person !== "string" || !Array.isArray(verbs))
+    throw new Error("sub must be a string, and verbs an array or a text");
   if (conversations !== undefined && !isListOfNames(conversations))
     throw new Error("conversations must be an array of strings");
   return {

@@ -7,7 +7,7 @@ import { within } from "../../../common/timers.ts";
 export const RATE_OWNER = { timeoutMs: 500 };
 
 /** Names a limit in its error, and in the call that counts a request at another hub. */
-type RateName = "--person-rate" | "--user-rate" | "--total-rate" | "sign-in attempts";
+type RateName = "--person-rate" | "reads within --person-rate" | "--user-rate" | "--total-rate" | "sign-in attempts";
 
 /** A limit of requests per minute across all hubs. Each key is counted at one of them. */
 export class Rate {
@@ -50,5 +50,30 @@ export class Rate {
       if (!(rejection instanceof RateLimiterRes)) throw rejection;
       return Math.max(1, Math.ceil(rejection.msBeforeNext / 1000));
     }
+  }
+}
+
+/** A person may read this many times as often as they may write, because a page loads many files and pages. */
+const READS_FOR_WRITE = 10;
+/** These cost no more than a read, and a page makes them by itself or in a hurry. */
+const LIKE_READS = ["markRead", "stop"];
+
+/** The limits of a person's tokens. Writes, queries and other reads count separately, so none uses up another. */
+export class PersonRates {
+  readonly #writes: Rate;
+  readonly #reads: Rate;
+
+  constructor(perMinute: number | undefined, hubs: Hubs | undefined) {
+    this.#writes = new Rate("--person-rate", perMinute, hubs);
+    this.#reads = new Rate("reads within --person-rate", perMinute && READS_FOR_WRITE * perMinute, hubs);
+  }
+
+  count(
+    person: string,
+    { operation, isReadOnly }: { operation: string; isReadOnly: boolean },
+  ): Promise<void> | undefined {
+    // No name has a line break.
+    if (["sql", "export", "search"].includes(operation)) return this.#writes.count(`queries\n${person}`);
+    return (isReadOnly || LIKE_READS.includes(operation) ? this.#reads : this.#writes).count(person);
   }
 }

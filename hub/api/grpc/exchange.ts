@@ -16,7 +16,7 @@ import { type CommonExchange, JSON_TYPE, type ProtectedRoute, type Services, sta
 import { ROUTES } from "../routes.ts";
 import { callerKey } from "../access/caller.ts";
 import { CONNECTION_BYTES } from "../../load/connections.ts";
-import { type Shares, SMALL_BYTES } from "../shares.ts";
+import { type Shares, SMALL_BYTES, type Usage } from "../shares.ts";
 import type { Json } from "./codec.ts";
 import { CANCELLED, type Stream } from "./stream.ts";
 
@@ -109,6 +109,10 @@ class GrpcExchange implements CommonExchange {
     await this.#write(
       result ?? (sent && "json" in sent ? await inSlices(usage.caller, splitRows(sent.json)) : sent) ?? {},
     );
+  }
+
+  get usage(): Usage {
+    return this.#stream.usage;
   }
 
   get signal(): AbortSignal {

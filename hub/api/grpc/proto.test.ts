@@ -31,6 +31,7 @@ const ONLY_IN_GRPC = [
     "PutAccountRequest.settings",
     "UpdateRequest.remove",
     "UpdatePersonRequest.remove",
+    "UpdateConversationRequest.remove",
     "QueryResult.arrow",
   ],
   ...["UploadRequest.bytes", "UploadRequest.data", "FileChunk.data"],

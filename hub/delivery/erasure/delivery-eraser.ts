@@ -6,6 +6,7 @@ import type { Dependents, Extent, Forgotten, ForPerson, Person, Removed } from "
 import { personSlice } from "../../load/time-slices.ts";
 import { channelOf, personAt } from "../accounts/address-resolver.ts";
 import type { Context } from "../context.ts";
+import { lanesOf } from "../queue/turn-lanes.ts";
 import type { Backlog, Task } from "../queue/backlog.ts";
 import { pagesBelow } from "../queue/rows.ts";
 import { identityOf } from "../receive/repeats.ts";
@@ -58,7 +59,11 @@ export class DeliveryEraser implements Dependents {
     await backlog.feed.caughtUp();
     const has = (kind: string, lane = ""): boolean =>
       queues.names(kind).some((name) => queues.get(`${kind}/${name}`).sizeOf(lane) > 0);
-    return !backlog.claim.isValid || has("webhook", person.key?.id) || has("early", person.pseudonym);
+    return (
+      !backlog.claim.isValid ||
+      lanesOf(person.key?.id ?? "").some((lane) => has("webhook", lane)) ||
+      has("early", person.pseudonym)
+    );
   }
 
   extentFor(name: string): Promise<Extent> {
@@ -123,7 +128,7 @@ export class DeliveryEraser implements Dependents {
     const { backlogs, queues } = this.#context;
     const backlog = backlogs.of(pseudonym);
     await backlog.feed.caughtUp();
-    const lanes = [personId];
+    const lanes = lanesOf(personId);
     for (const name of queues.names("download"))
       for (const lane of queues.get(`download/${name}`).lanes) if (lane.startsWith(personId)) lanes.push(lane);
     for (const task of queues.all().flatMap((queue) => lanes.flatMap((lane) => queue.tasksOf(lane).reverse()))) {

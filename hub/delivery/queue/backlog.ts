@@ -33,6 +33,8 @@ export interface Task {
   readonly isSetAside?: boolean;
   /** This deferred event may contain an opt-out that could not be stored yet. */
   readonly holdsBulk?: boolean;
+  /** A hash of the message's conversation, if the task is for a turn. Releases up to 0.5.0 recorded none. */
+  readonly topic?: number;
   /** The size of the payload. */
   readonly bytes: number;
   /** Encrypted data. It is dropped from memory once the task is saved: use `Backlog.payloadOf`. */

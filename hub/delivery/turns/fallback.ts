@@ -1,5 +1,13 @@
 import { isTemporary } from "../../../common/errors.ts";
-import { findRow, messageOf, newestRows, type Person, settledUpTo, sideOf } from "../../history/internal.ts";
+import {
+  findRow,
+  messageOf,
+  newestRows,
+  noteFailedAnswer,
+  type Person,
+  settledUpTo,
+  sideOf,
+} from "../../history/internal.ts";
 import type { Context } from "../context.ts";
 import type { Task } from "../queue/backlog.ts";
 import type { Lease } from "./lease.ts";
@@ -28,6 +36,15 @@ export async function sendFallback(context: Context, lease: Lease, text: string)
   await context.engine.runner.write(offer.task.pseudonym, send).catch((error: unknown) => {
     if (isTemporary(error)) throw error;
   });
+}
+
+/** Tells the pages of a conversation without a channel that no answer will come. */
+export async function noteFailure({ engine }: Context, { offer, group, source }: Lease): Promise<void> {
+  if (source.account !== undefined || !engine.hubs.supports("details")) return;
+  const note = async (person: Person): Promise<void> => {
+    if (person.key?.id === offer.task.personId) await noteFailedAnswer(person, source.conversation, group.last);
+  };
+  await engine.runner.write(offer.task.pseudonym, note).catch(ignoreUnreadable);
 }
 
 /** Hands a person over to a human because of the message at this position, unless a human has handled them since. */

@@ -5,12 +5,14 @@ import {
   messageOf,
   type Person,
   type PersonKey,
+  readableDetails,
   type Row,
   settledUpTo,
 } from "../../history/internal.ts";
 import { type Context, rowFor } from "../context.ts";
 import type { Task } from "../queue/backlog.ts";
 import { TURN_LIMITS } from "../turn-limits.ts";
+import { isAbout } from "../queue/turn-lanes.ts";
 import { covers, replyId, type Span, spanIn } from "./reply-ids.ts";
 
 // Decides which of a person's waiting messages form the next turn.
@@ -39,11 +41,15 @@ export const TURN_BYTES = 512 * 1024;
 /** The tasks for which a search of the history has found no reply. */
 const unanswered = new WeakSet<Task>();
 
-/** Returns whether a person wrote a message for the bot: on a channel, or with their own token. */
+/** Returns whether a person wrote a message for the bot: on a channel, with their own token, or by asking again. */
 export function startsTurn(message: Message, row: Pick<Row, "mark">): boolean {
+  if (message.asked !== undefined) return message.status === "complete";
   if (message.status === "received") return message.reaction === undefined && message.postedBy === undefined;
   return message.status === "complete" && isPersonsOwn(row) && (message.role ?? "user") === "user";
 }
+
+/** Returns the number of the change whose task asks for an answer to a message. */
+export const askedAt = ({ asked, position }: Message): number => asked ?? position;
 
 /**
  * Forms the turn that begins with the first of these tasks. A turn that has been attempted or answered keeps its
@@ -65,7 +71,12 @@ export async function groupOf(
   let bytes = openingBytes;
   for (const task of waiting.slice(1, TURN_LIMITS.messages)) {
     const isOpen = opening !== undefined && bytes < TURN_BYTES && task.turn === head.turn && unanswered.has(task);
-    if (known === undefined ? !isOpen : !covers(known, task.order)) break;
+    if (
+      known === undefined
+        ? !isOpen
+        : !covers(known, task.order) || (task.topic ?? head.topic) !== (head.topic ?? task.topic)
+    )
+      break;
     const { message, bytes: added = 0 } = await messageFor(person, task);
     if (
       known === undefined &&
@@ -111,11 +122,13 @@ export const isLeftToHuman = (profile: PersonKey["profile"], task: TurnTask): bo
 
 async function messageFor(person: Person, task: Task): Promise<{ message?: Message; bytes?: number }> {
   // An endpoint that had a URL or `types` before can still have the tasks of other events.
-  const row = task.order === task.position ? await rowFor(person, task) : undefined;
+  const row = task.order === task.position || task.topic !== undefined ? await rowFor(person, task) : undefined;
   const message = row && messageOf(row);
-  return row !== undefined && message !== undefined && startsTurn(message, row)
-    ? { message, bytes: row.json.length }
-    : {};
+  if (row === undefined || message === undefined || !startsTurn(message, row) || askedAt(message) !== task.order)
+    return {};
+  // Only a later change can have stopped the answer.
+  const stored = task.order < person.tail.changed ? await readableDetails(person, row.conversation) : undefined;
+  return task.order <= (stored?.details.stopped ?? 0) ? {} : { message, bytes: row.json.length };
 }
 
 /**
@@ -130,17 +143,21 @@ async function answeredSpan(
   const [head] = waiting;
   if (head.order === person.tail.changed) return undefined;
   if (waiting.slice(0, TURN_LIMITS.messages).every((task) => unanswered.has(task))) return undefined;
-  const [key, spans] = [person.existingKey, [] as Span[]];
+  const [key, spans] = [person.existingKey, [] as (Span & Pick<Row, "conversation">)[]];
   const range = { first: head.position, last: person.tail.changed };
   for await (const { rows } of blocksIn(person, range))
-    for (const { id } of rows) {
+    for (const { id, conversation } of rows) {
       const span = spanIn(id);
       if (span === undefined || id !== replyId(key, endpoint, span, span.slot)) continue;
-      if (covers(span, head.order)) return span;
-      spans.push(span);
+      if (covers(span, head.order) && isAbout(head, conversation)) return span;
+      spans.push({ ...span, conversation });
     }
   const answeredUpTo = spans.reduce((most, { last }) => Math.max(most, last), 0);
   for (const task of waiting)
-    if (task.order > answeredUpTo || !spans.some((span) => covers(span, task.order))) unanswered.add(task);
+    if (
+      task.order > answeredUpTo ||
+      !spans.some((span) => covers(span, task.order) && isAbout(task, span.conversation))
+    )
+      unanswered.add(task);
   return undefined;
 }

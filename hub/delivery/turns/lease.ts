@@ -48,6 +48,7 @@ export class Lease {
   /** The number of replies that this attempt has completed, or has found complete. */
   replies = 0;
   hasEnded = false;
+  readonly ended = Promise.withResolvers<true>();
   readonly #events: LeaseEvents;
   #expiry: NodeJS.Timeout | undefined;
   #typing: NodeJS.Timeout | undefined;
@@ -90,6 +91,7 @@ export class Lease {
 
   end(): void {
     this.hasEnded = true;
+    this.ended.resolve(true);
     this.stopTyping();
     clearTimeout(this.#expiry);
   }

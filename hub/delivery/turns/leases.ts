@@ -7,7 +7,7 @@ import { DONE, type Outcome, type Queue, SKIPPED } from "../queue/queue.ts";
 import type { EndpointEvent } from "../schema.ts";
 import { DELIVERIES } from "../telemetry.ts";
 import type { LeasedTurn, TurnRules } from "../turn-schema.ts";
-import { handOver, hasFallback, isUnanswered, sendFallback } from "./fallback.ts";
+import { handOver, hasFallback, isUnanswered, noteFailure, sendFallback } from "./fallback.ts";
 import { type Group, groupOf, isInGroup, isLeftToHuman, TURN_BYTES, type TurnTask } from "./grouping.ts";
 import { Lease, type Terms } from "./lease.ts";
 import { FILES_WAIT_MS, Offer, Offers } from "./offers.ts";
@@ -385,6 +385,7 @@ export class Leases {
     if (attempts !== undefined) attempts.setAside = () => this.#setAside(lease, fault);
     const isAsked = this.#hooks.hasTurns() && group.isOverheard !== true;
     if (isAsked && terms.fallbackText !== undefined) await sendFallback(this.#context, lease, terms.fallbackText);
+    else if (isAsked) await noteFailure(this.#context, lease);
     // In a group, the detail may quote other members, whose erasure would not find it.
     const detail = (source.sender ?? source.address) === source.address ? fault.detail : undefined;
     await this.#hooks.setAside(group.tasks, group.first, { problem: fault.problem, detail });

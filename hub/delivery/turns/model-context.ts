@@ -1,13 +1,12 @@
 import {
   authorOf,
   describeMessage,
-  type Engine,
   entryOf,
   findRow,
-  isNotFound,
   isPersonsOwn,
   isUnreadable,
   type Message,
+  type MessageFile,
   messageOf,
   newestRows,
   type Person,
@@ -18,8 +17,9 @@ import { CallerQueues } from "../../load/caller-queues.ts";
 import { type Context, rowFor } from "../context.ts";
 import { fetchPicture, pictureLinksOf, pictureTypeOf } from "../receive/linked-pictures.ts";
 import { TURN_LIMITS } from "../turn-limits.ts";
-import type { TurnContext } from "../turn-schema.ts";
-import { isPrivate } from "./grouping.ts";
+import type { ContextRequest, TurnContext } from "../turn-schema.ts";
+import { contentOf, type Document, documentsOf, readDocuments } from "./documents.ts";
+import { askedAt, isPrivate } from "./grouping.ts";
 import { type Lease, lostLease } from "./lease.ts";
 import { picturesAfter } from "./rejected-pictures.ts";
 import { covers, FALLBACK_SLOT, type Span, spanIn } from "./reply-ids.ts";
@@ -48,8 +48,9 @@ export interface Selected {
 const isCustomers = (message: Message, row: Pick<Row, "mark">): boolean =>
   message.status === "received" ? authorOf(message) === "customer" : isPersonsOwn(row);
 
-const isUnseen = ({ status, sendAt, campaign }: Message): boolean =>
-  UNSEEN.includes(status) || (status === "accepted" && (sendAt ?? campaign) !== undefined);
+const isUnseen = ({ status, sendAt, campaign, stopped, account }: Message): boolean =>
+  (UNSEEN.includes(status) && (stopped !== true || account !== undefined)) ||
+  (status === "accepted" && (sendAt ?? campaign) !== undefined);
 
 /**
  * Selects the messages of a context, newest first. The turn's own messages count as the newest, even if the reply to an
@@ -94,7 +95,10 @@ export async function selectMessages(
     if (span !== undefined && span.slot !== FALLBACK_SLOT && !isPersons) answered.push(span);
     // A picture that a model has rejected would fail every later turn, so one is shown again only after an answer.
     const showsPictures =
-      isPersons && attempt === 1 && row.position > shownAfter && answered.some((each) => covers(each, row.position));
+      isPersons &&
+      attempt === 1 &&
+      row.position > shownAfter &&
+      answered.some((each) => covers(each, askedAt(messageOf(row))));
     // A person's token with `write` can choose any role, but must not write the model's instructions.
     const message = isPersons ? { ...messageOf(row), role: "user" } : messageOf(row);
     // An outgoing message without a topic may have taken that of the message which it quotes.
@@ -186,6 +190,7 @@ export async function contextOf(
   context: Context,
   given: readonly Selected[],
   hasPictures: boolean,
+  documents: ContextRequest["documents"],
 ): Promise<TurnContext> {
   const { accounts } = context;
   // Earlier releases did not store the text of a template.
@@ -194,8 +199,11 @@ export async function contextOf(
     ...each,
     message: { ...accounts.templates.textOf(each.message), ...each.message },
     showsPictures: hasPictures && each.showsPictures,
+    documents: documentsOf(each.message, documents, each.showsPictures),
   }));
-  const files = selected.flatMap(({ message, showsPictures }) => (showsPictures ? (message.files ?? []) : []));
+  const files = selected.flatMap((each): readonly MessageFile[] =>
+    each.showsPictures ? (each.message.files ?? []) : each.documents,
+  );
   const links = selected.flatMap(({ message, showsPictures }) =>
     showsPictures ? pictureLinksOf(context, message) : [],
   );
@@ -212,24 +220,26 @@ export async function contextOf(
 
 async function loadContext(
   context: Context,
-  selected: readonly Selected[],
+  selected: readonly (Selected & { readonly documents: readonly Document[] })[],
   deadline?: AbortSignal,
 ): Promise<TurnContext> {
   const { engine } = context;
   const items: TurnContext["items"] = [];
   let [freeBytes, characters]: [number, number] = [TURN_LIMITS.picturesBytes, 0];
-  for (const { message, showsPictures, turn } of selected) {
+  for (const { message, showsPictures, turn, documents } of selected) {
     if (characters > CONTEXT_CHARACTERS) break;
     const { role, text: words } = await entryOf(engine, message.person, message, false);
     const isBlank = words.trim() === "";
     if (role === "tool" || (isBlank && turn === undefined && message.status !== "received")) continue;
-    const text = isBlank ? describeMessage(message) : words;
+    const read = await readDocuments(engine, message.person, role === "user" ? documents : [], freeBytes);
+    freeBytes -= read.bytes;
+    const text = (isBlank ? describeMessage(message) : words) + read.text;
     const pictures: { type: string; data: string }[] = [];
     for (const { id, type: given, bytes = Infinity } of showsPictures ? (message.files ?? []) : []) {
       const type = pictureTypeOf(given);
       if (id === undefined || type === undefined || bytes > Math.min(freeBytes, TURN_LIMITS.pictureBytes)) continue;
       freeBytes -= bytes;
-      const data = await base64Of(engine, message.person, id);
+      const data = (await contentOf(engine, message.person, id))?.toString("base64");
       if (data !== undefined) pictures.push({ type, data });
     }
     for (const url of showsPictures ? pictureLinksOf(context, message) : []) {
@@ -242,20 +252,15 @@ async function loadContext(
     // In a group, the model must be able to tell the members apart.
     const { sender, senderName = sender, address, direction } = message;
     const author = role === "user" && direction === "in" && (sender ?? address) !== address ? `${senderName}: ` : "";
-    items.push({ role, text: author + text, ...(role === "user" && pictures.length > 0 && { pictures }) });
+    items.push({
+      role,
+      text: author + text,
+      ...(role === "user" && pictures.length > 0 && { pictures }),
+      ...read.attached,
+    });
     characters += text.length;
   }
   // Models require the person to speak last. The turn's messages may have been deleted, or be those of another event.
   if (items[0]?.role !== "user") items.unshift({ role: "user", text: "[no new message]" });
   return { items: items.reverse() };
-}
-
-/** Returns undefined if the attachment has been deleted. */
-async function base64Of(engine: Engine, person: string, id: string): Promise<string | undefined> {
-  try {
-    return Buffer.concat(await Array.fromAsync((await engine.download(person, id)).content)).toString("base64");
-  } catch (error) {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  }
 }

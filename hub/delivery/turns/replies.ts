@@ -61,13 +61,19 @@ export async function storeReply(
 
   const { status, ...fields } = content;
   if (delta !== undefined || (status === "complete" && Object.keys(fields).length === 0)) {
-    if (Object.keys(fields).length > 0) throw invalidArgument("reply has a delta and other content, expected one");
+    const { content: steps, ...others } = fields;
+    if (Object.keys(others).length > 0 || (steps !== undefined && lease.source.account !== undefined))
+      throw invalidArgument("reply has a delta and other content, expected one");
     if (row === undefined || !lease.streams.has(row.id)) throw notStarted();
     const isLast = status === "complete";
     // The history interrupts a stream that is idle for long, as during a slow tool call.
-    if (row.status !== "open") await takeOver(person, lease, row, { text: messageOf(row).text ?? "", status: "open" });
+    if (row.status !== "open") await takeOver(person, lease, row, { ...messageOf(row), status: "open" });
     const current = (await rowAt(person, row.position)) as Row;
-    const message = commitPatch(person, current, present({ delta, offset, status: isLast ? status : undefined }));
+    const message = commitPatch(
+      person,
+      current,
+      present({ delta, offset, content: steps, status: isLast ? status : undefined }),
+    );
     if (isLast) lease.streams.delete(row.id);
     return message;
   }
@@ -81,15 +87,25 @@ export async function storeReply(
     : takeOver(person, lease, row, content);
 }
 
+const isSteps = (content: unknown): boolean => typeof content === "object" && content !== null && "steps" in content;
+
 const canTakeOver = (old: Message, content: Content): boolean =>
   old.format === content.format &&
   FIXED_FIELDS.every((field) => old[field] === undefined && content[field] === undefined);
 
 /** Replaces the text of a stream that an earlier attempt has abandoned. */
-async function takeOver(person: Person, lease: Lease, row: Row, { text = "", status }: Content): Promise<Message> {
+async function takeOver(
+  person: Person,
+  lease: Lease,
+  row: Row,
+  { text = "", status, content }: Pick<Content, "text" | "status" | "content">,
+): Promise<Message> {
   if (status !== "open" && text === "") throw invalidArgument("reply is empty, expected text");
   lease.streams.add(row.id);
-  const reopened = commitPatch(person, row, { status: "open" });
+  // The steps of the abandoned attempt must not stay beside the new text.
+  const old = messageOf(row);
+  const steps = old.account === undefined && (isSteps(content) || isSteps(old.content)) && { content: content ?? null };
+  const reopened = commitPatch(person, row, { status: "open", ...steps });
   if (text === "") return reopened;
   const current = (await rowAt(person, row.position)) as Row;
   const message = commitPatch(person, current, { text, ...(status !== "open" && { status: "complete" }) });

@@ -4,6 +4,7 @@ import { ConcordError, isTemporary } from "../../../common/errors.ts";
 import type { AtOwner } from "../../cluster/hubs.ts";
 import { within } from "../../../common/timers.ts";
 import {
+  type Answerers,
   checked,
   checkedBatch,
   checkedFields,
@@ -25,7 +26,8 @@ import * as schema from "../turn-schema.ts";
 import type { Endpoint, Endpoints } from "../webhooks/endpoints.ts";
 import type { PulledStep, Webhooks } from "../webhooks/webhooks.ts";
 import { handOver } from "./fallback.ts";
-import { startsTurn } from "./grouping.ts";
+import { askedAt, startsTurn } from "./grouping.ts";
+import { isAbout, laneFor, lanesOf, topicOf } from "../queue/turn-lanes.ts";
 import { type Lease, lostLease, partitionIn, type Terms } from "./lease.ts";
 import { type LeaseHooks, Leases } from "./leases.ts";
 import { contextOf, type Selected, selectMessages, withLinked } from "./model-context.ts";
@@ -40,6 +42,8 @@ const READY_MS = 1000;
 const LEAST_SHARED_WAIT_MS = 200;
 /** If a hub takes longer to hand over its turns, the worker asks again, and their leases expire. */
 const TAKE_MS = 10_000;
+/** Proxies commonly close a request that is silent for 30 seconds. */
+const WAIT_MS = 25_000;
 const DEFAULT_CONTEXT = 50;
 /** Workers that disagree about the rules replace them at most once in this many times `retryMs`. */
 const RULES_PAUSES = 10;
@@ -51,7 +55,7 @@ type Owed = Pick<Task, "pseudonym" | "personId" | "position">;
 type Batch = Named<schema.LeasesRequest & { readonly action: "extend" | "confirm" }>;
 
 /** Lets workers at any hub take the events of pulled endpoints, and answer them (ADR 35). */
-export class Turns implements PulledStep {
+export class Turns implements PulledStep, Answerers {
   readonly #context: Context;
   readonly #endpoints: Endpoints;
   readonly #webhooks: Webhooks;
@@ -62,6 +66,7 @@ export class Turns implements PulledStep {
   readonly #take: (hub: HubUrl, request: Named<Terms>) => Promise<schema.LeasedTurn[]>;
   readonly #settle: AtOwner<Batch, string[]>;
   readonly #fail: AtOwner<Named<schema.FailRequest>, void>;
+  readonly #wait: AtOwner<Named<{ lease: string }>, boolean>;
   readonly #pass: AtOwner<Named<schema.HandOverRequest>, void>;
   readonly #reply: AtOwner<Named<{ request: schema.ReplyRequest; options: ReplyOptions }>, Message>;
   readonly #select: AtOwner<Named<schema.ContextRequest>, Selected[]>;
@@ -91,6 +96,9 @@ export class Turns implements PulledStep {
     this.#take = hubs.atHub("takeTurns", async ({ name, ...terms }) => this.#of(this.#require(name).name).take(terms));
     this.#settle = hubs.atOwner("settleTurns", (batch) => this.#settleHere(batch), routing);
     this.#fail = hubs.atOwner("failTurn", (request) => this.#failHere(request), routing);
+    const wait = async ({ name, lease }: Named<{ lease: string }>): Promise<boolean> =>
+      (await within(WAIT_MS, this.#leases.get(name)?.find(lease)?.ended.promise ?? Promise.resolve(true))) ?? false;
+    this.#wait = hubs.atOwner("waitForTurn", wait, routing);
     this.#pass = hubs.atOwner("handOverTurn", (request) => this.#passHere(request), routing);
     this.#reply = hubs.atOwner("reply", (job) => this.#replyHere(job.name, job.request, job.options), routing);
     const select = async ({
@@ -143,6 +151,13 @@ export class Turns implements PulledStep {
     await this.#fail(this.#partitionOf(request.lease), { name, ...request });
   }
 
+  /** Waits for a lease to end, so that its worker can abort a model that is sending nothing. */
+  async wait(name: string, given: unknown): Promise<schema.LeasesReport> {
+    const { lease } = checked("request", schema.WaitRequest, given);
+    this.#context.engine.hubs.require("leaseWaits");
+    return { lost: (await this.#wait(this.#partitionOf(lease), { name, lease })) ? [lease] : [] };
+  }
+
   /** Hands the person of a turn to a human. The turn can still reply. */
   async handOver(name: string, given: unknown): Promise<void> {
     const { lease } = checked("request", schema.HandOverRequest, given);
@@ -159,6 +174,7 @@ export class Turns implements PulledStep {
   async reply(name: string, given: unknown, options: ReplyOptions = {}): Promise<Message> {
     const check = (_: string, copy: unknown) => checkedFields("reply", schema.ReplyRequest, copy);
     const [request] = checkedBatch([given], check) as [schema.ReplyRequest];
+    if (request.delta !== undefined && request.content !== undefined) this.#context.engine.hubs.require("steps");
     return this.#reply(this.#partitionOf(request.lease), { name, request, options });
   }
 
@@ -167,6 +183,7 @@ export class Turns implements PulledStep {
     const {
       linked,
       pictures = true,
+      documents,
       lease,
       limit = DEFAULT_CONTEXT,
     } = checked("request", schema.ContextRequest, given);
@@ -178,21 +195,34 @@ export class Turns implements PulledStep {
         if (isUnreadable(error)) await this.#excuse(partition, { name, lease }).catch(ignore);
         throw error;
       });
-    return contextOf(this.#context, selected, pictures);
+    return contextOf(this.#context, selected, pictures, documents);
   }
 
-  wants({ name, types, rules }: Endpoint, item: FeedItem): boolean {
-    if (types !== undefined) return true;
+  placeOf({ name, types, rules }: Endpoint, item: FeedItem): Pick<Task, "lane" | "topic"> | undefined {
     const { personId, change } = item;
+    if (types !== undefined) return { lane: personId };
     const { message } = change;
     const [leases, isAdded] = [this.#leases.get(name), message.changed === message.position];
-    const isNew = isAdded && startsTurn(message, change);
-    leases?.offers.noteChange(personId, isNew);
-    if (isAdded) leases?.noteMessage(personId, message);
-    if (isNew && (message.account !== undefined || this.#admitsVisitor(name, personId))) return true;
+    const isNew = message.changed === askedAt(message) && startsTurn(message, change);
+    const topic = topicOf(message.conversation);
+    const lane = laneFor(this.#context.queues.get(`webhook/${name}`), personId, topic, rules?.parallel);
+    leases?.offers.noteChange(lane, isNew);
+    if (isAdded) leases?.noteMessage(lane, message);
+    if (isNew && (message.account !== undefined || this.#admitsVisitor(name, lane))) return { lane, topic };
     if (rules?.handOver === true && (isNew || (change.type === "failed" && isLostReply(message))))
-      void this.#handOver({ pseudonym: item.pseudonym, personId, position: message.position });
-    return false;
+      void this.#handOver({ pseudonym: item.pseudonym, personId, position: askedAt(message) });
+    return undefined;
+  }
+
+  /** Offers the turns again. The history then shows that they were stopped, also to a hub that takes over. */
+  stopAnswers(personId: string, conversation: string, upTo: number): void {
+    for (const leases of this.#leases.values())
+      for (const offer of lanesOf(personId).flatMap((lane) => leases.offers.all.get(lane) ?? []))
+        if (offer.isTaken && offer.task.order <= upTo && isAbout(offer.task, conversation)) leases.withdraw(offer);
+  }
+
+  hasEndpointFor(conversation: string): boolean {
+    return this.#endpoints.all().some(({ conversations }) => conversations?.includes(conversation) ?? true);
   }
 
   /** Repeats the handovers that have failed, and applies the saved rules to the turns of bots that are not running. */
@@ -231,7 +261,7 @@ export class Turns implements PulledStep {
 
   /** See `Leases.takeOver`. The caller holds the person's lock. */
   takeOver(personId: string, lease: string | undefined): void {
-    for (const leases of this.#leases.values()) leases.takeOver(personId, lease);
+    for (const leases of this.#leases.values()) for (const lane of lanesOf(personId)) leases.takeOver(lane, lease);
   }
 
   problemOf(name: string): string | undefined {

@@ -70,8 +70,8 @@ type FailedTask = Task & Failed;
 
 /** The last step for the events of endpoints that are pulled. */
 export interface PulledStep {
-  /** Sees each change that an endpoint subscribes to, and returns whether it becomes a task. */
-  wants(endpoint: Endpoint, item: FeedItem): boolean;
+  /** Sees each change that an endpoint subscribes to, and returns the place of its task if it gets one. */
+  placeOf(endpoint: Endpoint, item: FeedItem): Pick<Task, "lane" | "topic"> | undefined;
   run(name: string, task: Task): Promise<Outcome>;
   dropped(name: string, task: Task): void;
   /** Ends the `run` of matching tasks, and leaves them in their queues. */
@@ -123,14 +123,15 @@ export class Webhooks {
     for (const endpoint of this.#endpoints.all()) {
       const { name, types, conversations, pull = false, isDisabled } = endpoint;
       if (isDisabled || this.#givenUp.has(name)) continue;
+      let place: ReturnType<PulledStep["placeOf"]>;
       if ("message" in change) {
         if (types?.includes(`message.${change.type}`) === false) continue;
         if (conversations?.includes(change.message.conversation) === false) continue;
-        if (pull && !this.#pulled().wants(endpoint, item as FeedItem)) continue;
+        if (pull && (place = this.#pulled().placeOf(endpoint, item as FeedItem)) === undefined) continue;
       } else if (types?.includes(handoverType(change)) !== true) continue;
       // The record is a view of its whole journal entry, which a waiting task must not keep in memory.
       payload ??= Buffer.from(item.encrypted);
-      const task = { ...taskFor(`webhook/${name}`, item), payload, bytes: payload.length };
+      const task = { ...taskFor(`webhook/${name}`, item), ...place, payload, bytes: payload.length };
       if (!pull) this.#fresh.set(task, change);
       this.#context.queues.add(task);
     }

@@ -1,4 +1,3 @@
-import { ignore } from "../../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import type {
   AppendOptions,
@@ -12,6 +11,7 @@ import type {
   UploadOptions,
 } from "../model/backend.ts";
 import type * as schema from "../model/schema.ts";
+import { ConversationMethods, measuredPage, type Meter } from "./conversation-methods.ts";
 import { chunksIn, type Content } from "./remote-attempt.ts";
 import type { HistorySession, SessionOptions, Transcripts } from "./session.ts";
 import { streamMessage } from "./stream.ts";
@@ -26,25 +26,20 @@ export interface SqlAllOptions extends Pick<SqlOptions, "signal" | "partial"> {
   readonly until?: string | Date | undefined;
 }
 
-/** Measures the operations of a history. */
-export interface Meter {
-  call<Result>(operation: string, work: (tally: { rows: number; bytes: number }) => Promise<Result>): Promise<Result>;
-  stream<Item>(operation: string, source: AsyncIterable<Item>): AsyncIterable<Item>;
-}
-
 const UNMETERED: Meter = {
   call: async (_, work) => work({ rows: 0, bytes: 0 }),
   stream: (_, source) => source,
 };
 
 /** The methods that `History` and `Hub` share. */
-export class HistoryMethods implements AsyncDisposable {
+export class HistoryMethods extends ConversationMethods implements AsyncDisposable {
   readonly #backend: Backend;
   readonly #givenTranscripts: Transcripts | undefined;
   readonly #meter: Meter;
 
   /** @param transcripts - absent in the build for browsers, which must stay small */
   protected constructor(backend: Backend, transcripts: Transcripts | undefined, meter = UNMETERED) {
+    super(backend, meter);
     this.#givenTranscripts = transcripts;
     this.#backend = backend;
     this.#meter = meter;
@@ -124,7 +119,7 @@ export class HistoryMethods implements AsyncDisposable {
    * ```
    */
   list(person: string, options?: schema.ListOptions): Promise<schema.MessagePage> {
-    return this.#page("list", (backend) => backend.list(person, options));
+    return measuredPage(this.#meter, "list", () => this.#backend.list(person, options));
   }
 
   /**
@@ -146,26 +141,6 @@ export class HistoryMethods implements AsyncDisposable {
   /** Deletes a message, and its attachments unless another message has them. */
   delete(person: string, id: string): Promise<void> {
     return this.#run("delete", (backend) => backend.delete(person, id));
-  }
-
-  /**
-   * Returns a page of conversations, starting with the one that has the newest message.
-   *
-   * @example
-   * ```ts
-   * import { History } from "concord-kv/history";
-   *
-   * await using history = await History.open({ memory: true });
-   * for (const { name, count } of (await history.conversations("ann")).items) console.log(name, count);
-   * ```
-   */
-  conversations(person: string, options?: schema.ConversationOptions): Promise<schema.Page<schema.Conversation>> {
-    return this.#page("conversations", (backend) => backend.conversations(person, options));
-  }
-
-  /** Deletes every message of a conversation. It succeeds for an unknown conversation too. */
-  deleteConversation(person: string, conversation: string): Promise<void> {
-    return this.#run("deleteConversation", (backend) => backend.deleteConversation(person, conversation).then(ignore));
   }
 
   /**
@@ -257,6 +232,11 @@ export class HistoryMethods implements AsyncDisposable {
     return this.#run("download", (backend) => backend.download(person, id));
   }
 
+  /** Stores a copy of another person's attachment, without downloading it. Put the result into a message's `files`. */
+  forwardFile(person: string, request: schema.ForwardRequest): Promise<schema.FileInfo> {
+    return this.#backend.forwardFile(person, request);
+  }
+
   /** Deletes an attachment. */
   deleteFile(person: string, id: string): Promise<void> {
     return this.#run("deleteFile", (backend) => backend.deleteFile(person, id));
@@ -298,7 +278,7 @@ export class HistoryMethods implements AsyncDisposable {
 
   /** Returns a page of the people who have a history, or of those who match a search. */
   people(options?: schema.PeopleOptions): Promise<schema.Page<schema.PersonInfo>> {
-    return this.#page("people", (backend) => backend.people(options));
+    return measuredPage(this.#meter, "people", () => this.#backend.people(options));
   }
 
   /** Describes a person. It rejects if they have no history. */
@@ -384,17 +364,6 @@ export class HistoryMethods implements AsyncDisposable {
 
   #run<Result>(operation: string, work: (backend: Backend) => Promise<Result>): Promise<Result> {
     return this.#meter.call(operation, () => work(this.#backend));
-  }
-
-  #page<Result extends schema.Page<unknown>>(
-    operation: string,
-    read: (backend: Backend) => Promise<Result>,
-  ): Promise<Result> {
-    return this.#meter.call(operation, async (tally) => {
-      const page = await read(this.#backend);
-      tally.rows = page.items.length;
-      return page;
-    });
   }
 
   #query(person: string, sql: string, params: SqlParams, format: SqlFormat, options?: SqlOptions): Promise<Uint8Array> {

@@ -25,6 +25,11 @@ export interface ConnectOptions {
   readonly timeoutMs?: number | undefined;
 }
 
+export interface HubOptions extends ConnectOptions {
+  /** Waits for as long as the hub or the token cannot be reached, as a page must that opens offline. @default false */
+  readonly wait?: boolean | undefined;
+}
+
 export interface RemoteCall {
   readonly method: TransportRequest["method"];
   readonly path: string;

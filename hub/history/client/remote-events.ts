@@ -1,7 +1,7 @@
 import { ConcordError, isTemporary } from "../../../common/errors.ts";
 import { problemError } from "../../../common/rejections.ts";
 import type { Following, FollowOptions } from "../model/backend.ts";
-import type { HistoryEvent, TypingEvent } from "../model/schema.ts";
+import type { HistoryEvent, PersonEvent } from "../model/schema.ts";
 import { onAbort } from "./remote-attempt.ts";
 import { pauseMs, type RemoteConnection, type RemoteResponse, SILENT_STREAM_MS } from "./remote-connection.ts";
 
@@ -57,7 +57,7 @@ async function subscribe(
 export function followRemote(
   connection: RemoteConnection,
   pathAfter: PathAfter,
-  { signal: given, onConnection, onTyping }: RemoteFollowOptions,
+  { signal: given, onConnection, onTyping, onConversation }: RemoteFollowOptions,
 ): Following {
   const stop = new AbortController();
   const { signal } = stop;
@@ -77,10 +77,11 @@ export function followRemote(
         const { events } = await (isFirst ? first : subscribe(connection, pathAfter, after, signal));
         connectedAt = performance.now();
         onConnection?.(true);
-        for await (const event of events as AsyncIterable<HistoryEvent | TypingEvent>) {
+        for await (const event of events as AsyncIterable<PersonEvent>) {
           if (hasEnded()) return;
           [after, attempt] = [event.data.changed, 0];
           if (event.type === "conversation.typing") onTyping?.(event.data.conversation);
+          else if (event.type === "conversation.updated") onConversation?.(event.data.details);
           else yield event;
         }
       } catch (error) {

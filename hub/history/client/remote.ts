@@ -5,6 +5,7 @@ import type {
   Appended,
   AppendOptions,
   Backend,
+  DetailsBackend,
   Download,
   ErasureReport,
   Following,
@@ -44,6 +45,7 @@ export type Check = <Given>(what: string, given: Given, kind: InputKind) => Give
 export const plainCopy = <Given>(what: string, given: Given): Given => new JsonCopier().copy(what, given) as Given;
 
 const P = "/v1/people/{person}";
+const CONVERSATION = `${P}/conversations/{name}`;
 /** No proxy changes a path segment of this form. */
 const PLAIN_NAME = /^[\w~-]+(\.[\w~-]+)*$/;
 const ACCEPT = { json: "application/json", arrow: "application/vnd.apache.arrow.stream" } as const;
@@ -51,6 +53,24 @@ const ACCEPT = { json: "application/json", arrow: "application/vnd.apache.arrow.
 /** Runs the operations of a history on a hub. */
 export class RemoteBackend implements Backend {
   readonly connection: RemoteConnection;
+  readonly details: DetailsBackend = {
+    get: async (person, name) => this.#get(pathOf(CONVERSATION, { person, name })),
+    members: async (person, name) => this.#get(pathOf(`${CONVERSATION}/members`, { person, name })),
+    update: async (person, name, patch) =>
+      this.json({
+        method: "PATCH",
+        path: pathOf(CONVERSATION, { person, name }),
+        json: plainCopy("patch", patch),
+        effect: "repeatable",
+      }),
+    act: async (person, name, action, message) =>
+      this.json({
+        method: "POST",
+        path: pathOf(`${CONVERSATION}/${action}`, { person, name }),
+        json: { message },
+        effect: "repeatable",
+      }),
+  };
   readonly #check: Check;
 
   constructor(connection: RemoteConnection, check: Check = plainCopy) {
@@ -118,15 +138,16 @@ export class RemoteBackend implements Backend {
     return this.#get(pathOf(`${P}/conversations`, { person }, this.#check("options", options, "conversations")));
   }
 
-  async deleteConversation(person: string, conversation: string): Promise<void> {
-    await this.json({
-      method: "DELETE",
-      path: pathOf(`${P}/conversations/{name}`, { person, name: conversation }),
-      effect: "write",
-    });
+  async deleteConversation(person: string, name: string): Promise<void> {
+    await this.json({ method: "DELETE", path: pathOf(CONVERSATION, { person, name }), effect: "write" });
   }
 
-  follow(person: string, { signal, onConnection, onTyping, ...start }: RemoteFollowOptions = {}): Following {
+  async search(person: string, request: schema.HistorySearch): Promise<schema.MatchPage> {
+    return this.#get(pathOf(`${P}/search`, { person }, request));
+  }
+
+  follow(person: string, options: RemoteFollowOptions = {}): Following {
+    const { signal: _, onConnection: __, onTyping, onConversation, ...start } = options;
     const pathAfter = (after?: number): string =>
       pathOf(
         `${P}/events`,
@@ -134,9 +155,10 @@ export class RemoteBackend implements Backend {
         {
           ...(after === undefined ? this.#check("options", start, "follow") : { after }),
           typing: onTyping && true,
+          details: onConversation && true,
         },
       );
-    return followRemote(this.connection, pathAfter, { signal, onConnection, onTyping });
+    return followRemote(this.connection, pathAfter, options);
   }
 
   /** Resolves when the subscription to all people has started. It does not reconnect, because it cannot resume. */
@@ -162,6 +184,16 @@ export class RemoteBackend implements Backend {
     const response = await this.#open(pathOf(`${P}/files/{id}`, { person, id }));
     const file = JSON.parse(decodeURIComponent(String(response.header("concord-file")))) as schema.FileInfo;
     return { ...file, content: response.chunks() };
+  }
+
+  async forwardFile(person: string, json: schema.ForwardRequest): Promise<schema.FileInfo> {
+    return this.json({
+      method: "POST",
+      path: pathOf(`${P}/files/forward`, { person }),
+      json,
+      effect: "write",
+      waitMs: Infinity,
+    });
   }
 
   async deleteFile(person: string, id: string): Promise<void> {

@@ -2,6 +2,7 @@ import { ignore, mapInParallel, Mutex } from "../../../common/concurrency.ts";
 import { within } from "../../../common/timers.ts";
 import { gathered } from "../../cluster/hubs.ts";
 import { isUnreadable } from "../model/partial.ts";
+import { recordIn } from "../model/details.ts";
 import { isLive } from "../model/row.ts";
 import { isDamaged } from "../parquet/files.ts";
 import type { Groups } from "../partition/groups.ts";
@@ -346,7 +347,8 @@ async function countsOf(person: Person): Promise<Omit<Erased, "found">> {
   for (const summary of await mapInParallel(files, (file) => summaryOf(person, file).catch(() => undefined)))
     for (const [count] of summary?.conversations.values() ?? []) messages += count;
   const lastFiled = files.at(-1)?.last ?? 0;
-  for (const row of tail.rows.values()) messages += Number(isLive(row)) - Number(row.position <= lastFiled);
+  for (const row of tail.rows.values())
+    if (recordIn(row) === undefined) messages += Number(isLive(row)) - Number(row.position <= lastFiled);
   const attachments = await partition.services.attachments.ids(key).catch(() => []);
   return {
     messages: Math.max(0, messages),

@@ -2,7 +2,7 @@ import { setImmediate as nextIteration, setTimeout as sleep } from "node:timers/
 import { mapInParallel, Mutex } from "../../../common/concurrency.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { AtOwner } from "../../cluster/hubs.ts";
-import { messageOf, type Row } from "../model/row.ts";
+import { isLive, messageOf, type Row } from "../model/row.ts";
 import { ignoreDamage, isDamaged } from "../parquet/files.ts";
 import type { Groups } from "../partition/groups.ts";
 import { mayMention, mentionsIn } from "../partition/mentions.ts";
@@ -156,6 +156,8 @@ async function redact(person: Person, flusher: Flusher, names: ReadonlyMap<strin
   if (key === undefined) return 0;
   const isUnreadable = unreadableFor(person);
   const upTo = person.tail.changed;
+  await removeSharedFiles(person, names);
+  const attachments = new Set(await person.partition.services.attachments.ids(key));
   let changed = 0;
   for (let first = 1; first <= upTo;) {
     await flusher.admit(person.partition);
@@ -166,22 +168,23 @@ async function redact(person: Person, flusher: Flusher, names: ReadonlyMap<strin
       for (const row of rows.filter(({ position }) => position >= first)) {
         if (bytes >= STEP_BYTES) return row.position;
         bytes += row.json.length;
-        if (redactRow(person, row, names)) changed += 1;
+        if (redactRow(person, row, names, attachments)) changed += 1;
       }
       return last + 1;
     });
     flusher.afterWrite(person);
     await nextIteration();
   }
-  await removeSharedFiles(person, names);
   await person.settled();
   return changed;
 }
 
 /**
  * Removes the names from one message. The change is not copied to members, because each copy is redacted separately.
+ *
+ * @param attachments - the ids of the files that the person still has
  */
-function redactRow(person: Person, row: Row, names: ReadonlyMap<string, number>): boolean {
+function redactRow(person: Person, row: Row, names: ReadonlyMap<string, number>, attachments: Set<string>): boolean {
   const mentioned = mentionsIn(row).filter((name) => names.has(name));
   if (mentioned.length === 0) return false;
   const message = { ...messageOf(row), changed: person.nextChange };
@@ -189,8 +192,15 @@ function redactRow(person: Person, row: Row, names: ReadonlyMap<string, number>)
   if (erased.length === 0) return false;
   if (message.copyTo !== undefined) message.copyTo = message.copyTo.filter((name) => !erased.includes(name));
   if (message.sender !== undefined && erased.includes(message.sender)) delete message.sender;
-  if (message.group !== undefined && erased.includes(message.group)) delete message.group;
-  person.commit({ type: "updated", message, origin: row.origin, mark: row.mark, timeMs: Date.now() });
+  if (message.group !== undefined && erased.includes(message.group)) {
+    delete message.group;
+    const files = message.files?.filter(({ id }) => id === undefined || attachments.has(id)) ?? [];
+    if (files.length > 0) message.files = files;
+    else delete message.files;
+    if (person.partition.services.hubs.supports("copied")) message.copied = true;
+  }
+  const effects = { timeMs: Date.now(), ...(!isLive(row) && { wasHidden: true as const }) };
+  person.commit({ type: "updated", message, origin: row.origin, mark: row.mark, ...effects });
   return true;
 }
 

@@ -1,6 +1,6 @@
 import { ConcordError } from "../../../common/errors.ts";
 import { isNotFound, newAttachmentId } from "../storage/attachments.ts";
-import type { Download, UploadOptions } from "../model/backend.ts";
+import type { Attached, Download, UploadOptions } from "../model/backend.ts";
 import { unknownFile } from "../model/visibility.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import type { LoadedPeople } from "../partition/loaded-people.ts";
@@ -60,7 +60,7 @@ export class FileTransfers {
     });
   }
 
-  async download(name: string, id: string): Promise<Download> {
+  async download(name: string, id: string): Promise<Attached> {
     const { attachments } = this.#people.services;
     const find = async (owner: string) => {
       const key = await this.#keyOf(owner, false);
@@ -69,7 +69,9 @@ export class FileTransfers {
     const { owner, ...own } = await find(name);
     const { key, info } = owner === undefined ? own : await find(owner);
     if (key === undefined) throw unknownFile(id);
-    return { ...info, content: attachments.read(key, id) };
+    const slice = (start: number, length: number): AsyncIterable<Uint8Array> =>
+      attachments.read(key, id, start, length);
+    return { ...info, content: Object.assign(attachments.read(key, id), { slice }) };
   }
 
   async *downloadAll(key: PersonKey | undefined): AsyncGenerator<Download> {

@@ -1,8 +1,11 @@
 import type { Flusher } from "./flusher.ts";
-import { isDamaged } from "../parquet/files.ts";
+import { ignoreDamage, isDamaged } from "../parquet/files.ts";
 import type { Person } from "../partition/person.ts";
-import { blockAt, damagedFilesOf, type FileFilter, summaryOf } from "../partition/reads.ts";
-import { messageOf, type Row } from "../model/row.ts";
+import { clearDetails, commitDetails, findDetails } from "../partition/details.ts";
+import { withoutBranch } from "../partition/versions.ts";
+import { blockAt, damagedFilesOf, type FileFilter, newestRows, rowAt, summaryOf } from "../partition/reads.ts";
+import { isKept, isRecord } from "../model/details.ts";
+import { hasContent, messageOf, type Row } from "../model/row.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import { commitDeletion } from "../partition/writes.ts";
 
@@ -52,18 +55,39 @@ export async function expire(person: Person, flusher: Flusher): Promise<number> 
       throw error;
     }
   };
+  const conversations = new Set<string>();
   const expired = await deleteMatching(person, flusher, skips, (row) => {
-    const { time, sendAt = time, status, files: attachments = [] } = messageOf(row);
+    const message = messageOf(row);
+    const { time, sendAt = time, status, files: attachments = [] } = message;
+    if (isKept(message) && Date.parse(time) < beforeMs) conversations.add(row.conversation);
     // A message does not expire while it is waiting to be sent, or while one of its downloads is pending.
     return (
+      !isRecord(message) &&
       Math.max(Date.parse(time), Date.parse(sendAt)) < beforeMs &&
       status !== "accepted" &&
       !attachments.some(({ pending }) => pending)
     );
   });
-  if (expired > 0) await flusher.flush(person);
+  for (const name of conversations)
+    await person.writing.run(() => expireDetails(person, name, beforeMs)).catch(ignoreDamage);
+  if (expired + conversations.size > 0) await flusher.flush(person);
   await noteSkippedFiles(person);
   return expired;
+}
+
+/** Forgets a conversation's expired versions. Its other details stay for as long as it has a message. */
+async function expireDetails(person: Person, name: string, beforeMs: number): Promise<void> {
+  let stored = await findDetails(person, name);
+  if (stored.record === undefined) return;
+  const newest = (await newestRows(person, person.tail.changed, name).next()).value as Row | undefined;
+  const isOld = Date.parse(stored.record.time) < beforeMs;
+  for (const { id, position, last } of stored.details.branches ?? []) {
+    const ends = [await rowAt(person, position), await rowAt(person, last)];
+    if (!ends.some((row) => row !== undefined && hasContent(row)))
+      stored = { ...stored, details: { ...stored.details, branches: withoutBranch(stored, id) } };
+  }
+  if (newest === undefined && isOld && stored.details.branches === undefined) clearDetails(person, stored, true);
+  else commitDetails(person, stored, stored.details, isOld && newest ? { time: messageOf(newest).time } : {});
 }
 
 /**

@@ -13,6 +13,7 @@ import { ignoreDamage } from "../parquet/files.ts";
 import type { AnyFeedItem, JournalListener, RecentEntry } from "../partition/listeners.ts";
 import type { LoadedPeople } from "../partition/loaded-people.ts";
 import { holdForFeed, partitionName, putFeedPosition, startOf } from "../partition/positions.ts";
+import { isRecord } from "../model/details.ts";
 import { type Change, contentOf, JOURNAL_PURPOSE, type JournalRecord, pseudonymIn } from "../partition/tail.ts";
 
 const RETRY_MS = 1000;
@@ -28,7 +29,7 @@ export function changeIn(key: PersonKey, encrypted: Uint8Array): Change | Handli
   const json = decrypt(key.cipher, JOURNAL_PURPOSE, encrypted);
   const record = json === undefined ? undefined : (JSON.parse(json) as JournalRecord);
   if (record?.type === "copied" && record.handling?.isMoved === true) return record.handling;
-  if (record === undefined || !("message" in record)) return undefined;
+  if (record === undefined || !("message" in record) || isRecord(record.message)) return undefined;
   return record.delta === undefined && record.isRepeat === undefined ? record : undefined;
 }
 

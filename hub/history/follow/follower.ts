@@ -5,7 +5,8 @@ import type { Notice, PersonListener } from "../partition/listeners.ts";
 import type { Person } from "../partition/person.ts";
 import { blockAt, rowAt } from "../partition/reads.ts";
 import { isLive, isWithin, messageOf, type Row, withRole } from "../model/row.ts";
-import type { HandoverEvent, HistoryEvent, TypingEvent } from "../model/schema.ts";
+import { infoOf, recordIn } from "../model/details.ts";
+import type { ConversationEvent, HandoverEvent, HistoryEvent, PersonEvent } from "../model/schema.ts";
 import { personSlice } from "../../load/time-slices.ts";
 
 /** A follower that falls further behind than this drops its queue and catches up from the stored messages. */
@@ -20,6 +21,7 @@ export class Follower implements PersonListener {
   /** The only conversations whose changes it gets. */
   readonly #within: readonly string[] | undefined;
   readonly #wantsTyping: boolean;
+  readonly #wantsDetails: boolean;
   /** The conversation whose typing event is due. */
   #typingIn: string | undefined;
   #queue: Notice[] = [];
@@ -34,7 +36,13 @@ export class Follower implements PersonListener {
   #unseen: Set<number> | undefined;
   #resume: (() => void) | undefined;
 
-  constructor(person: Person, name: string, after = person.tail.changed, { within, typing }: FollowScope = {}) {
+  constructor(
+    person: Person,
+    name: string,
+    after = person.tail.changed,
+    { within, typing, details }: FollowScope = {},
+  ) {
+    this.#wantsDetails = details === true;
     this.#wantsTyping = typing === true;
     this.#within = within;
     this.#person = person;
@@ -80,7 +88,7 @@ export class Follower implements PersonListener {
     this.wake();
   }
 
-  async *events(): AsyncGenerator<HistoryEvent | TypingEvent> {
+  async *events(): AsyncGenerator<PersonEvent> {
     while (!this.#isEnded) {
       this.#person.partition.checkRunning();
       if (this.#isErased) {
@@ -97,6 +105,10 @@ export class Follower implements PersonListener {
     }
   }
 
+  #wants({ type }: PersonEvent): boolean {
+    return this.#wantsDetails || type !== "conversation.updated";
+  }
+
   #isInterrupted(): boolean {
     return this.#isEnded || this.#isErased || !this.#person.partition.isRunning;
   }
@@ -107,7 +119,7 @@ export class Follower implements PersonListener {
     this.#behindUntil = behindUntil;
   }
 
-  async *#drain(): AsyncGenerator<HistoryEvent> {
+  async *#drain(): AsyncGenerator<PersonEvent> {
     const notices = this.#queue;
     this.#dropQueue(this.#behindUntil);
     await this.#person.settled();
@@ -116,7 +128,8 @@ export class Follower implements PersonListener {
       if (this.#isInterrupted()) return;
       const isUnseen = this.#unseen?.delete(notice.row.position) === true;
       this.#delivered = notice.row.changed;
-      yield isUnseen ? fullEvent(notice.row) : eventOf(notice, this.#name);
+      const event = detailsEvent(notice.row) ?? (isUnseen ? fullEvent(notice.row) : eventOf(notice, this.#name));
+      if (this.#wants(event)) yield event;
     }
   }
 
@@ -124,7 +137,7 @@ export class Follower implements PersonListener {
    * Yields stored messages in the order of their last change. Files are ordered by position instead, but no message
    * changes before it is added. So once a block is read, all changes up to its last position are known.
    */
-  async *#catchUp(): AsyncGenerator<HistoryEvent> {
+  async *#catchUp(): AsyncGenerator<PersonEvent> {
     const [after, upTo] = [this.#delivered, this.#behindUntil];
     const unseen = (this.#unseen ??= new Set());
     let later: Place[] = [];
@@ -152,7 +165,7 @@ export class Follower implements PersonListener {
         if (event === undefined) unseen.add(place.position);
         else {
           unseen.delete(place.position);
-          yield event;
+          if (this.#wants(event)) yield event;
         }
       }
     }
@@ -187,9 +200,17 @@ async function placesFrom(
 }
 
 /** Returns the event for a stored message, or undefined if the message has changed again since it was found. */
-async function eventAt(person: Person, { position, changed }: Place): Promise<HistoryEvent | undefined> {
+async function eventAt(person: Person, { position, changed }: Place): Promise<PersonEvent | undefined> {
   const row = await rowAt(person, position);
-  return row?.changed === changed ? fullEvent(row) : undefined;
+  return row?.changed === changed ? (detailsEvent(row) ?? fullEvent(row)) : undefined;
+}
+
+function detailsEvent(row: Row): ConversationEvent | undefined {
+  const record = recordIn(row);
+  if (record === undefined) return undefined;
+  const { person, changed, conversation } = record;
+  const data = { person, changed, conversation, details: infoOf(conversation, record) };
+  return { type: "conversation.updated", timestamp: isoTime(Date.now()), data };
 }
 
 export function erasedEvent(person: string): HistoryEvent {

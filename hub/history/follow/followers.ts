@@ -7,11 +7,11 @@ import { LIMITS } from "../model/limits.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
-import { FollowStart, type HistoryEvent, type TypingEvent } from "../model/schema.ts";
+import { FollowStart, type HistoryEvent, type PersonEvent } from "../model/schema.ts";
 
 const DONE = { done: true, value: undefined } as const;
 
-type Events = Stream<number, HistoryEvent | TypingEvent>;
+type Events = Stream<number, PersonEvent>;
 
 interface Start extends FollowScope {
   readonly name: string;
@@ -47,7 +47,7 @@ async function followHere(people: LoadedPeople, pseudonym: string, { name, after
   const person = await people.acquire(pseudonym);
   const follower = new Follower(person, name, after, scope);
   const events = follower.events();
-  const end = (): Promise<IteratorResult<HistoryEvent | TypingEvent>> => {
+  const end = (): Promise<IteratorResult<PersonEvent>> => {
     if (person.followers.has(follower)) person.partition.release(person);
     // A generator that waits for an event would not return before the next one.
     follower.end();
@@ -69,6 +69,7 @@ class Subscription implements Following, AsyncIterator<HistoryEvent> {
   readonly #name: string;
   readonly #scope: FollowScope;
   readonly #signal: AbortSignal | undefined;
+  readonly #onConversation: FollowOptions["onConversation"];
   #pseudonym = "";
   #opened: Promise<Events>;
   /** The number of the last change that was delivered. */
@@ -82,7 +83,8 @@ class Subscription implements Following, AsyncIterator<HistoryEvent> {
     options: FollowOptions,
     scope: FollowScope,
   ) {
-    this.#scope = scope;
+    this.#onConversation = options.onConversation;
+    this.#scope = options.onConversation === undefined ? scope : { ...scope, details: true };
     this.#followers = followers;
     this.#name = name;
     this.#signal = options.signal;
@@ -111,7 +113,9 @@ class Subscription implements Following, AsyncIterator<HistoryEvent> {
         const next = this.#isEnded ? DONE : await items.next();
         if (next.done === true) return await this.return();
         this.#after = next.value.data.changed;
-        return next as IteratorResult<HistoryEvent>;
+        if (next.value.type !== "conversation.updated" || this.#onConversation === undefined)
+          return next as IteratorResult<HistoryEvent>;
+        this.#onConversation(next.value.data.details);
       } catch (error) {
         const mayResume = this.#followers.mayResume && ConcordError.is(error) && error.code === "CONCORD_UNHEALTHY";
         if (!mayResume || this.#isEnded) return this.return().then(() => Promise.reject(error as Error));
@@ -130,7 +134,8 @@ class Subscription implements Following, AsyncIterator<HistoryEvent> {
     return DONE;
   }
 
-  async #start(pseudonymOf: (name: string) => string, { signal: _, ...start }: FollowOptions): Promise<Events> {
+  async #start(pseudonymOf: (name: string) => string, options: FollowOptions): Promise<Events> {
+    const { signal: _, onConversation: __, ...start } = options;
     this.#after = checked("options", FollowStart, start).after;
     this.#pseudonym = pseudonymOf(this.#name);
     if (this.#followers.all.add(this).size <= LIMITS.followers) return this.#open();

@@ -2,13 +2,19 @@ import type {
   BackupOptions,
   BackupReport,
   Conversation,
+  ConversationInfo,
   ConversationOptions,
+  ConversationPatch,
   ConversionReport,
   EraseOptions,
   ExportOptions,
   FileInfo,
+  ForwardRequest,
   HistoryEvent,
+  HistorySearch,
   ListOptions,
+  MatchPage,
+  MemberList,
   Message,
   MessagePage,
   MessagePatch,
@@ -85,9 +91,13 @@ export interface FollowOptions {
   readonly after?: number | undefined;
   /** Ends the iteration without an error. */
   readonly signal?: AbortSignal | undefined;
+  /** Called when the details of a conversation have changed, in order with the events. */
+  readonly onConversation?: ((details: ConversationInfo) => void) | undefined;
 }
 
 export interface FollowScope extends Within {
+  /** Adds a `ConversationEvent` when the details of a conversation change. */
+  readonly details?: boolean | undefined;
   /** Adds a `TypingEvent` while a bot is writing. Only the API asks for it, and passes it on like any event. */
   readonly typing?: boolean | undefined;
 }
@@ -108,6 +118,13 @@ export interface Download extends FileInfo {
   readonly content: AsyncIterable<Uint8Array>;
 }
 
+/** An attachment, of which a part can be read instead of the whole `content`. */
+export interface Attached extends Download {
+  readonly content: AsyncIterable<Uint8Array> & { slice(start: number, length: number): AsyncIterable<Uint8Array> };
+}
+
+export type ConversationAction = "read" | "stop" | "regenerate" | "choose";
+
 export type SqlFormat = "json" | "arrow";
 
 export interface SqlOptions {
@@ -124,6 +141,15 @@ export interface Querying extends SqlOptions, Pick<Covering, "may"> {
   readonly caller?: string | undefined;
 }
 
+/** The operations on the details of a conversation. */
+export interface DetailsBackend {
+  get(person: string, conversation: string): Promise<ConversationInfo>;
+  update(person: string, conversation: string, patch: ConversationPatch): Promise<ConversationInfo>;
+  /** Only `stop` takes no message. */
+  act(person: string, conversation: string, action: ConversationAction, message?: string): Promise<ConversationInfo>;
+  members(person: string, conversation: string): Promise<MemberList>;
+}
+
 /**
  * The operations of a history. `Engine` runs them in this process, and `RemoteBackend` sends them to a hub. Both
  * validate every argument and reject with a `ConcordError`. An unknown person has an empty history.
@@ -138,12 +164,15 @@ export interface Backend {
   delete(person: string, id: string): Promise<void>;
   conversations(person: string, options?: ConversationOptions): Promise<Page<Conversation>>;
   deleteConversation(person: string, conversation: string): Promise<unknown>;
+  readonly details: DetailsBackend;
+  search(person: string, request: HistorySearch): Promise<MatchPage>;
   follow(person: string, options?: FollowOptions): Following;
   /** Returns the encoded result: the JSON of `SqlResult`, or an Arrow IPC stream. */
   sql(person: string, query: SqlQuery, format: SqlFormat, options?: Querying): Promise<Uint8Array>;
   sqlAll(query: SqlAllQuery, format: SqlFormat, options?: Querying): Promise<Uint8Array>;
   upload(person: string, content: AsyncIterable<Uint8Array>, options: UploadOptions): Promise<FileInfo>;
   download(person: string, id: string): Promise<Download>;
+  forwardFile(person: string, request: ForwardRequest): Promise<FileInfo>;
   deleteFile(person: string, id: string): Promise<void>;
   /** Returns the bytes of a ZIP archive. */
   export(person: string, options?: ExportOptions): AsyncIterable<Uint8Array>;

@@ -81,6 +81,7 @@ function checkedMessage(what: string, given: unknown): CheckedMessage {
   const message = checkedFields(what, NewMessage, given);
   if (message.copyTo !== undefined)
     message.copyTo = [...new Set(message.copyTo.map((name, at) => checkedName(`${what}.copyTo[${at}]`, name)))];
+  if (message.replaces !== undefined) checkedName(`${what}.replaces`, message.replaces);
   if (message.time !== undefined) message.time = utcTime(`${what}.time`, message.time);
   const { text, content, files, metadata, status = "complete" } = message;
   if (status === "complete" && [text, content, files, metadata].every((field) => field === undefined))

@@ -13,6 +13,15 @@ export const LIMITS = {
   copies: 100,
   linkedHistories: 32,
   filesInMessage: 100,
+  titleCharacters: 200,
+  /** The size of a conversation's `data` as JSON. */
+  dataBytes: 4 * KIB,
+  /** The earlier versions that one conversation keeps. */
+  branches: 1000,
+  /** The messages that one new version can replace. */
+  branchMessages: 2000,
+  /** A conversation's `unread` stops counting here. */
+  unread: 100,
   noteCharacters: 4000,
   /** The stored size of all notes about one person. */
   notesBytes: 256 * KIB,

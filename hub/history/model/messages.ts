@@ -85,6 +85,7 @@ export function patchedMessage(old: Message, patch: MessagePatch, changed: numbe
   const message = { ...old, ...replaced };
   if (isSent) message.status = old.status;
   if (isRestart && old.text !== "") delete message.text;
+  if (isRestart) delete message.stopped;
   if (text === null) delete message.text;
   else if (text !== undefined) message.text = text;
   if (metadata === null) delete message.metadata;

@@ -109,6 +109,13 @@ export const OVERFLOW_TYPE = "application/vnd.concord.message+json";
 
 export const isLive = ({ status }: Pick<Row, "status">): boolean => status !== "deleted";
 
+/** Returns whether a row is a live message or an earlier version of one. */
+export const hasContent = (row: Row): boolean => isLive(row) || messageOf(row).replaced !== undefined;
+
+/** Returns whether a channel or other histories have the message too. */
+export const isShared = ({ account, copyTo, group, copied }: Message): boolean =>
+  (account ?? copyTo ?? group ?? copied) !== undefined;
+
 export const attachmentsOf = ({ files = [] }: Message): string[] => files.flatMap(({ id }) => id ?? []);
 
 /** A channel's ids are unique only within a conversation. */

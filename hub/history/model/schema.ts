@@ -1,5 +1,6 @@
 import { type Static, type TSchema, Type } from "typebox";
 import { ChannelChange, channelFields, Contact, Failure, Link, OrderItem, Quote } from "./channel-schema.ts";
+import { ConversationEvent, listedDetails } from "./conversation-schema.ts";
 import { eventFields, eventOf, HandoverReason, HELD_BY, MESSAGE_EVENT_TYPES } from "./event-schema.ts";
 import { LIMITS } from "./limits.ts";
 import { searchResultOf } from "./query-schema.ts";
@@ -9,6 +10,7 @@ import { CLOSED, count, MISSING, type MissingPerson, name, optional, PARTIAL, te
 
 export * from "./admin-schema.ts";
 export * from "./channel-schema.ts";
+export * from "./conversation-schema.ts";
 export * from "./event-schema.ts";
 export * from "./schema-fields.ts";
 export * from "./query-schema.ts";
@@ -91,6 +93,7 @@ export const NewMessage = Type.Object(
     choice: optional(
       Type.String({ maxLength: 1000, description: "The id of the button of the message `replyTo` that was pressed." }),
     ),
+    replaces: optional(name("The id of a message. That one and the later ones become an earlier version.")),
   },
   CLOSED,
 );
@@ -158,6 +161,20 @@ export const Message = Type.Object({
   edited: optional(text("When the text or content of the finished message was last replaced.")),
   channelChange: optional(ChannelChange),
   group: optional(name("The group from whose history this message was copied.")),
+  copied: optional(Type.Boolean({ description: "The message is a copy whose group has been erased." })),
+  byMember: optional(Type.Boolean({ description: "`sender` has posted the message to its group with their token." })),
+  replaces: optional(name("The id of the message of which this one is a new version.")),
+  replaced: optional(
+    Type.Object(
+      {
+        branch: name("The id of the first message that was replaced with it."),
+        status: Type.Enum(["complete", "interrupted"], { description: "The status that it gets back." }),
+      },
+      { description: "Present if the message has the status `deleted` only because another version is chosen." },
+    ),
+  ),
+  asked: optional(count("The number of the last change that has asked for a new answer to this message.")),
+  stopped: optional(Type.Boolean({ description: "The answer is `interrupted` on request, and no bot continues it." })),
 });
 export type Message = Static<typeof Message>;
 
@@ -199,7 +216,17 @@ export type PageOptions = Optional<Static<typeof PageOptions>>;
 
 const linkedFields = { linked: optional(LINKED), partial: optional(PARTIAL), ...pageFields };
 
-export const ConversationOptions = Type.Object(linkedFields, CLOSED);
+export const ConversationOptions = Type.Object(
+  {
+    ...linkedFields,
+    brief: optional(
+      Type.Boolean({ description: "Shortens the content of `last` to the first 120 bytes of its text." }),
+    ),
+    pinned: optional(Type.Boolean({ description: "Lists only the pinned conversations, or only the others." })),
+    archived: optional(Type.Boolean({ description: "Lists only the archived conversations, or only the others." })),
+  },
+  CLOSED,
+);
 export type ConversationOptions = Optional<Static<typeof ConversationOptions>>;
 
 export const ListOptions = Type.Object(
@@ -211,6 +238,7 @@ export const ListOptions = Type.Object(
           "Extends the page until its oldest message has the role `user`, so that no tool result lacks its call.",
       }),
     ),
+    around: optional(name("Returns the page that has the message with this id in its middle.")),
     ...linkedFields,
   },
   CLOSED,
@@ -230,6 +258,7 @@ export interface Page<Item> {
 export const MessagePage = Type.Object({
   ...partialPageOf(Message).properties,
   changed: count("Pass this as `after` to follow every change that the page does not include."),
+  newer: optional(name("With `around`: pass this as `around` to get the newer messages, if there are any.")),
 });
 export type MessagePage = Static<typeof MessagePage>;
 
@@ -237,6 +266,7 @@ export const Conversation = Type.Object({
   name: name("The name of the conversation."),
   count: count("The number of its messages."),
   last: Message,
+  ...listedDetails,
 });
 export type Conversation = Static<typeof Conversation>;
 
@@ -375,12 +405,20 @@ export type HistoryEvent = Static<typeof HistoryEvent>;
 const typingFields = { ...eventFields, conversation: name("The conversation in which a bot is writing.") };
 export const TypingEvent = eventOf(Type.Literal("conversation.typing"), Type.Object(typingFields));
 export type TypingEvent = Static<typeof TypingEvent>;
+/** Every event that the follower of one person can ask for. */
+export const PersonEvent = Type.Union([HistoryEvent, TypingEvent, ConversationEvent]);
+export type PersonEvent = Static<typeof PersonEvent>;
 
 export const AppendOptions = Type.Object(
   { idempotencyKey: optional(Type.String()), onConflict: optional(Type.Enum(["reject", "skip"])) },
   CLOSED,
 );
 export const UploadOptions = Type.Object({ name: Type.String(), type: optional(Type.String()) }, CLOSED);
+export const ForwardRequest = Type.Object(
+  { from: name("The person who has the attachment."), id: name("Its id in that history.") },
+  CLOSED,
+);
+export type ForwardRequest = Static<typeof ForwardRequest>;
 export const FollowStart = Type.Object({ after: optional(count("Starts after this change.")) }, CLOSED);
 
 /** Lets callers pass `undefined` for an option, such as the cursor of a first page. */

@@ -1,5 +1,6 @@
 import { parquetMetadata } from "hyparquet";
 import { folded, wordsIn } from "../../../common/text/words.ts";
+import { isWithin } from "../model/row.ts";
 import type { Message, MessageMatch } from "../model/schema.ts";
 import { checkChecksum } from "./footer.ts";
 import { arrayBufferOf, frameAt, ParquetFile } from "./format.ts";
@@ -18,20 +19,24 @@ export async function selectMatches({ stretches, selection }: Select): Promise<S
   const search = new TextSearch(selection.search ?? "");
   let lines = "";
   for (const stretch of stretches) {
-    let room = MATCHES_MAX;
+    const { within, next, room: wanted = MATCHES_MAX } = stretch;
+    let room = wanted;
     const take = (messages: readonly string[]): void => {
       for (const json of messages.toReversed()) {
         if (room === 0 || !search.mayMatch(json)) continue;
         const message = JSON.parse(json) as Message;
         const { id, conversation, position, time } = message;
         const isInPeriod = Date.parse(time) >= selection.sinceMs && Date.parse(time) < selection.untilMs;
-        const excerpt = isInPeriod ? search.excerptOf(searchableText(message)) : undefined;
+        const isCovered = isInPeriod && position < next && isWithin(message, within);
+        const excerpt = isCovered ? search.excerptOf(searchableText(message)) : undefined;
         if (excerpt === undefined) continue;
         lines += `${JSON.stringify({ person: stretch.name, id, conversation, position, time, ...excerpt })}\n`;
         room -= 1;
       }
     };
     take(tailOf(stretch));
+    // The tail can have edits of messages that are older than the matches in the files.
+    room = wanted;
     for (const file of stretch.files.toReversed()) {
       if (room === 0) break;
       try {

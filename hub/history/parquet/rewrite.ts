@@ -1,5 +1,7 @@
 import type { KeyObject } from "node:crypto";
 import { invariant } from "../../../common/assert.ts";
+import { isKept } from "../model/details.ts";
+import type { Message } from "../model/schema.ts";
 import { isLive, messageOf, type Row } from "../model/row.ts";
 import { encodeFile, type Encoding } from "./encode.ts";
 import { ParquetFile } from "./format.ts";
@@ -11,7 +13,7 @@ export interface Rewrite extends Range, Encoding {
   readonly inputs: readonly { readonly name: string; readonly bytes: ArrayBuffer }[];
   /** These replace the rows of the inputs that have the same position. */
   readonly rows: readonly Row[];
-  /** Deleted messages that were written before this time are left out entirely. */
+  /** Deleted messages that were written before this time are left out, unless they still have content. */
   readonly expiredBeforeMs: number;
 }
 
@@ -29,9 +31,10 @@ export async function rewrite(job: Rewrite): Promise<Rewritten> {
     for (const row of await rowsOf(new ParquetFile(Buffer.from(bytes), name, job.key)))
       byPosition.set(row.position, row);
   for (const row of job.rows) byPosition.set(row.position, row);
+  const isNeeded = (deleted: Message): boolean => isKept(deleted) || Date.parse(deleted.time) >= job.expiredBeforeMs;
   const rows = [...byPosition.values()]
     .map(decoded)
-    .filter((row) => isLive(row) || Date.parse(messageOf(row).time) >= job.expiredBeforeMs)
+    .filter((row) => isLive(row) || isNeeded(messageOf(row)))
     .sort((a, b) => a.position - b.position);
 
   // An empty file is written too, because its name records the person's numbers.

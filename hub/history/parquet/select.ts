@@ -42,6 +42,9 @@ export interface Stretch {
   readonly files: readonly { readonly name: string; readonly first: number; readonly content: Uint8Array | string }[];
   /** The JSON of the messages that are newer than the files, by position. That of a deleted one is empty. */
   readonly tail: ReadonlyMap<number, string>;
+  /** The only conversations that a search covers, and the number of matches that it needs. */
+  readonly within?: readonly string[] | undefined;
+  readonly room?: number;
 }
 
 export interface Select {

@@ -4,6 +4,7 @@ import { authorOf, isPlanned } from "../model/author.ts";
 import { LIMITS } from "../model/limits.ts";
 import { isLive } from "../model/row.ts";
 import type { Message } from "../model/schema.ts";
+import type { Change } from "./tail.ts";
 
 // Computes `Activity` from a history's messages (ADR 40). A new message is added in constant time. A change such as a
 // deletion or a failed send only marks the activity as stale, and `repairActivity` then recomputes it.
@@ -21,7 +22,7 @@ const isActive = (message: Message): boolean =>
 
 /** Returns whether a message is from the person or is a reply, or undefined if it cannot start or end a wait. */
 export function sideOf(message: Message): "person" | "reply" | undefined {
-  const { direction, role, status, group, synced, transactional } = message;
+  const { direction, role, status, group = message.copied, synced, transactional } = message;
   if (!isActive(message) || group !== undefined || status === "failed" || status === "interrupted") return undefined;
   const author = authorOf(message);
   if (author === "customer") return synced === true ? undefined : "person";
@@ -88,14 +89,16 @@ function numberAfter(message: Message, known: Activity["number"]): Activity["num
 }
 
 /** Applies a change. `key.profile` must be the one that the person had at that time. */
-export function applyChange(activity: Activity, message: Message, key: PersonKey): void {
+export function applyChange(activity: Activity, { message, wasHidden }: Change, key: PersonKey): void {
   const { position, changed, status } = message;
   activity.receivedMs ??= activity.stale === undefined ? (activity.lastMs ?? 0) : Date.now();
   if (message.direction === "in") activity.receivedMs = Math.max(activity.receivedMs, Date.parse(message.time));
   const isEmpty = activity.stale === undefined && activity.messages === 0 && activity.unread === undefined;
   activity.number = numberAfter(message, isEmpty ? { isInternational: false, changed: changed - 1 } : activity.number);
   if (activity.stale === "all") return;
-  if (position === changed) {
+  if (wasHidden === true) {
+    if (isLive(message)) restoreMessage(activity, message);
+  } else if (position === changed) {
     // Releases up to 0.4.0 started waits without recording their conversation.
     const isUnrecorded = (activity.question?.position ?? 0) < ((activity.waiting ?? activity.asked)?.position ?? 0);
     if (isUnrecorded && message.account === undefined) activity.stale = "recent";
@@ -178,6 +181,12 @@ function addNames(activity: Activity, message: Message, stamp: Stamp): void {
     activity.author = { ...stamp, name: cut(senderName), username: cut(senderUsername) };
   if (senderLanguage !== undefined && replaces(activity.language))
     activity.language = { ...stamp, tag: cut(senderLanguage) };
+}
+
+function restoreMessage(activity: Activity, message: Message): void {
+  activity.stale = "recent";
+  activity.messages += 1;
+  activity.firstMs = Math.min(activity.firstMs ?? Infinity, Date.parse(message.time));
 }
 
 function removeMessage(activity: Activity, message: Message): void {

@@ -4,9 +4,11 @@ import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import { isDamaged } from "../parquet/files.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import { CopyPace } from "./copy-pace.ts";
+import { commitDetails, findDetails, readableDetails } from "./details.ts";
 import type { FlushControl, LoadedPeople } from "./loaded-people.ts";
 import type { Person } from "./person.ts";
 import { findRows } from "./reads.ts";
+import { type DetailsRecord, recordIn } from "../model/details.ts";
 import { attachmentsOf, isLive, messageOf, type Row } from "../model/row.ts";
 import type { Message } from "../model/schema.ts";
 import type { PendingCopy } from "./tail.ts";
@@ -151,18 +153,24 @@ async function applyCopies(
   member: Person,
   { group, name, copies, payer }: Copies,
 ): Promise<void> {
-  // An edit in the group must not bring back a member who was erased.
-  if (member.key === undefined && !copies.some(({ isNew }) => isNew)) return;
+  // An edit in the group, or the post of another member, must not bring back a member who was erased.
+  if (member.key === undefined && !copies.some((copy) => startsHistory(copy, name))) return;
   member.payer = payer;
   const key = await keyForWriting(member, name);
   const fromGroup = `${key.hash(`group ${group.id}`)}:`;
   for (const { row: source, isNew, isDelta } of copies) {
     // All copies of a group share one flow, however many members it has.
     await personSlice(group.id);
+    const record = recordIn(source);
+    if (record !== undefined) {
+      await copyDetails(member, record, group.name, fromGroup, isNew);
+      continue;
+    }
     // A copy has the id of its source, unless the member has another message with that id.
     const otherId = `ms_${key.hash(fromGroup + source.id)}`;
     const rows = await findRows(member, [source.id, otherId]);
     const old = [...rows.values()].find(({ origin }) => origin?.startsWith(fromGroup));
+    if (isLive(source) && !(await mayReceive(member, source, group.name, old === undefined))) continue;
     const origin = fromGroup + String(source.changed);
     const changed = member.nextChange;
     const timeMs = Date.now();
@@ -176,7 +184,9 @@ async function applyCopies(
       const message = copy(rows.has(source.id) ? otherId : source.id, changed);
       await mapInParallel(attachmentsOf(message), async (id) => {
         const groupKey = await people.keyOf(people.services.keys.pseudonymOf(group.name));
-        if (groupKey?.id === group.id) await people.services.attachments.share(groupKey, key, id);
+        // The member who has posted a file keeps their own upload.
+        const isOwn = message.byMember === true && message.sender === name;
+        if (groupKey?.id === group.id && !isOwn) await people.services.attachments.share(groupKey, key, id);
       });
       member.commit({ type: "stored", message, origin, timeMs });
     } else if (isLive(old) && Number(old.origin?.slice(fromGroup.length)) < source.changed) {
@@ -186,6 +196,44 @@ async function applyCopies(
         member.commit({ type: "updated", message, origin, timeMs, delta: isDelta ? deltaOf(old, message) : undefined });
     }
   }
+}
+
+function startsHistory({ row, isNew }: Copy, name: string): boolean {
+  const { byMember, copyTo } = messageOf(row);
+  return isNew && byMember !== true && copyTo?.includes(name) === true;
+}
+
+/** Members' posts go only to members, and a former member gets no further text of an earlier message. */
+async function mayReceive(member: Person, source: Row, group: string, isFirst: boolean): Promise<boolean> {
+  const isPost = source.json.includes('"byMember":') && messageOf(source).byMember === true;
+  if (isFirst && !isPost) return true;
+  const { record, details } = await readableDetails(member, source.conversation);
+  return isPost
+    ? record?.group === group && details.membership === "member"
+    : record?.group !== group || details.membership === "member";
+}
+
+/** Passes a group's title on to a member, and records whether they are one. */
+async function copyDetails(
+  member: Person,
+  source: DetailsRecord,
+  group: string,
+  fromGroup: string,
+  namesMembers: boolean,
+): Promise<void> {
+  const old = await findDetails(member, source.conversation);
+  const { origin = "" } = old.row ?? {};
+  const isMember = source.copyTo?.includes(member.existingKey.name) === true;
+  if (
+    origin.startsWith(fromGroup)
+      ? Number(origin.slice(fromGroup.length)) >= source.changed
+      : !(isMember && namesMembers)
+  )
+    return;
+  const details = isMember
+    ? { title: source.details.title, membership: "member" as const }
+    : { membership: "former" as const };
+  commitDetails(member, old, { ...old.details, ...details }, { group, origin: fromGroup + String(source.changed) });
 }
 
 /** Returns undefined if the new version differs in more than added text, as it does after a member's own edit. */

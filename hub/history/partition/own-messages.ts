@@ -6,13 +6,14 @@ import { conversationDenial, unknownFile, unknownMessage } from "../model/visibi
 import { attachmentsOf, isPersonsOwn, isWithin, messageOf, OVERFLOW_TYPE, type Row } from "../model/row.ts";
 import type { FileReference, Message, MessagePatch } from "../model/schema.ts";
 import { personSlice } from "../../load/time-slices.ts";
+import { readableDetails } from "./details.ts";
 import type { Person } from "./person.ts";
 import { consistently, findRows, newestRows, rowAt, summaryOf } from "./reads.ts";
 
 // The rules for additions and changes by a person's token.
 
 /** The fields that `post` permits. `content` is not one, because sessions and models read roles and tool calls in it. */
-const POSTED_FIELDS = ["id", "conversation", "text", "files", "replyTo", "choice", "metadata", "role", "status"];
+const POSTED_FIELDS = "id conversation text files replyTo choice metadata role status replaces".split(" ");
 const POSTED_CHANGES = ["text", "metadata", "attach"];
 /** A conversation counts as a channel's if one of this many newest messages has an account. */
 const RECENT_MESSAGES = 100;
@@ -27,6 +28,11 @@ export const isOfChannel = (row: Row): boolean => messageOf(row).account !== und
 export const channelDenial = (what: string, action: string): ConcordError =>
   denial(`${what} belongs to a channel, so a person's token cannot ${action} it. Use a user's token`);
 
+export const notMember = (conversation: string): ConcordError =>
+  denial(
+    `The conversation "${conversation}" belongs to a group that does not list the person. Add them to its members`,
+  );
+
 export function checkNotOfChannel({ id, account }: Message, action: "change" | "delete"): void {
   if (account !== undefined) throw channelDenial(`The message "${id}"`, action);
 }
@@ -40,7 +46,7 @@ export async function permittedInputs(
   if (by.isPost === true) inputs.forEach(checkPosted);
   for (const conversation of new Set(inputs.map((input) => input.conversation ?? DEFAULT_CONVERSATION))) {
     if (!isWithin({ conversation }, by.within)) throw conversationDenial(conversation);
-    if (by.isPost === true) await checkNoChannelIn(person, conversation);
+    if (by.isPost === true) await checkPostable(person, conversation);
   }
   await checkAttachable(
     person,
@@ -62,15 +68,23 @@ function checkFields(given: object, permitted: readonly string[]): void {
   if (other !== undefined) throw postDenial(`set ${other}`);
 }
 
-/** Rejects a post to a channel's conversation, because a model would assume that the channel had delivered it. */
-async function checkNoChannelIn(person: Person, conversation: string): Promise<void> {
+/**
+ * Rejects a post to a channel's conversation, because a model would assume that the channel had delivered it. It also
+ * rejects one that would reach nobody: the conversation has only a group's copies, and no endpoint can pass it on.
+ */
+async function checkPostable(person: Person, conversation: string): Promise<void> {
   await personSlice(person.pseudonym);
   let count = 0;
+  let copies = 0;
   for await (const row of newestRows(person, person.tail.changed, conversation)) {
     if (row.json.includes('"account":') && isOfChannel(row))
       throw channelDenial(`The conversation "${conversation}"`, "post to");
-    if (++count === RECENT_MESSAGES) return;
+    if (row.origin?.includes(":") === true && messageOf(row).sender !== undefined) copies += 1;
+    if (++count === RECENT_MESSAGES) break;
   }
+  if (count === 0 || copies < count || person.partition.services.answerers?.hasEndpointFor(conversation) === true)
+    return;
+  if ((await readableDetails(person, conversation)).details.membership !== "member") throw notMember(conversation);
 }
 
 /** Rejects a `choice` that no button has offered, because a bot acts on it. The text becomes the button's label. */

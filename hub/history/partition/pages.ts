@@ -1,15 +1,22 @@
 import { invalidArgument } from "../../../common/errors.ts";
+import { truncateText } from "../../../common/text/truncate.ts";
 import type { Within } from "../model/backend.ts";
+import type { Details } from "../model/details.ts";
+import { withoutContent } from "../model/messages.ts";
+import { unknownMessage } from "../model/visibility.ts";
 import { LIMITS } from "../model/limits.ts";
 import { missingField, type MissingPerson } from "../model/partial.ts";
-import { isDamaged } from "../parquet/files.ts";
+import { ignoreDamage, isDamaged } from "../parquet/files.ts";
+import type { Tally } from "../parquet/summary.ts";
+import { describe, findAllDetails, readableDetails, type Stored } from "./details.ts";
 import type { Person } from "./person.ts";
-import { newestRows, tallyAll } from "./reads.ts";
-import { isWithin, jsonWithRole, messageOf, type Row, withRole } from "../model/row.ts";
+import { blocksIn, findRow, lacksConversation, newestRows, tallyAll } from "./reads.ts";
+import { isLive, isWithin, jsonWithRole, messageOf, type Row, withRole } from "../model/row.ts";
 import { personSlice } from "../../load/time-slices.ts";
-import type { Conversation, ListOptions, Message, MessagePage, Page, PageOptions } from "../model/schema.ts";
+import type { Conversation, ConversationOptions, ListOptions, Message, MessagePage, Page } from "../model/schema.ts";
 
 export const DEFAULT_LIMIT = 50;
+const BRIEF_BYTES = 120;
 /** A long page lets other work run after this many bytes. */
 const SLICE_BYTES = 256 * 1024;
 
@@ -22,8 +29,9 @@ export interface AsJson {
 export async function listMessages(
   person: Person,
   options: ListOptions & AsJson & Within,
-): Promise<Page<Message | string> & Pick<MessagePage, "changed">> {
-  const { conversation, within, cursor } = options;
+): Promise<Page<Message | string> & Pick<MessagePage, "changed" | "newer">> {
+  const { conversation, within, around } = options;
+  if (around !== undefined) return listAround(person, around, options);
   const { changed } = person.tail;
   const items: (Message | string)[] = [];
   let last: Pick<Row, "json" | "position"> | undefined;
@@ -31,7 +39,7 @@ export async function listMessages(
   const missing: MissingPerson[] | undefined = options.partial === true ? [] : undefined;
   const isFull = (): boolean => last !== undefined && isPageFull(options, items.length, bytes, last);
   try {
-    const upTo = Math.min(changed, positionOf(cursor));
+    const upTo = Math.min(changed, positionOf(options.cursor));
     for await (const row of newestRows(person, upTo, conversation ?? within, missing)) {
       if (isFull()) return { items, cursor: String(row.position), changed, ...missingField(missing) };
       const { json, position } = row;
@@ -48,6 +56,32 @@ export async function listMessages(
   }
 }
 
+/** Returns the page that ends half a page after a message. */
+async function listAround(
+  person: Person,
+  id: string,
+  options: ListOptions & AsJson & Within,
+): ReturnType<typeof listMessages> {
+  const limit = Math.max(2, options.limit ?? DEFAULT_LIMIT);
+  const within = options.conversation === undefined ? options.within : [options.conversation];
+  const isListed = (row: Row): boolean => isLive(row) && isWithin(row, within);
+  const middle = await findRow(person, id);
+  if (middle === undefined || !isListed(middle)) throw unknownMessage(id);
+  const pageUpTo = ({ position }: Row): ReturnType<typeof listMessages> =>
+    listMessages(person, { ...options, limit, around: undefined, cursor: String(position) });
+  const { changed } = person.tail;
+  let [newest, count, bytes] = [middle, 0, 0];
+  const skips = within && lacksConversation(person, ...within);
+  for await (const { rows } of blocksIn(person, { first: middle.position + 1, last: changed }, skips))
+    for (const row of rows.filter(isListed)) {
+      if (2 * ++count > limit || 2 * bytes > LIMITS.pageBytes)
+        return { ...(await pageUpTo(newest)), changed, newer: newest.id };
+      bytes += row.json.length;
+      newest = row;
+    }
+  return { ...(await pageUpTo(newest)), changed };
+}
+
 /** Returns whether a page with this many items and bytes ends after `last`. */
 export function isPageFull(options: ListOptions, items: number, bytes: number, last: Pick<Row, "json">): boolean {
   const { limit = DEFAULT_LIMIT, wholeTurns = false } = options;
@@ -57,35 +91,79 @@ export function isPageFull(options: ListOptions, items: number, bytes: number, l
   return withRole(messageOf(last)).role === "user";
 }
 
-export const conversationJson = (count: number, last: Row): string =>
-  `{"name":${JSON.stringify(last.conversation)},"count":${count},"last":${jsonWithRole(last)}}`;
+/** Returns the JSON of an item in a list of conversations. */
+export async function conversationJson(
+  person: Person,
+  stored: Stored,
+  count: number,
+  last: Row,
+  isBrief = false,
+): Promise<string> {
+  const { name, title, pinned, archived, data, group, read, unread } = await describe(person, stored);
+  const start = JSON.stringify({ name, count, title, pinned, archived, data, group, read, unread });
+  return `${start.slice(0, -1)},"last":${isBrief ? JSON.stringify(briefOf(last)) : jsonWithRole(last)}}`;
+}
+
+function briefOf(row: Row): object {
+  const message = withRole(messageOf(row));
+  const { role, sender, text } = message;
+  return { ...withoutContent(message), role, sender, text: text && truncateText(text, BRIEF_BYTES) };
+}
 
 /** Lists the conversations with the newest last message first. */
 export async function listConversations(
   person: Person,
-  options: PageOptions & AsJson & Within,
+  options: ConversationOptions & AsJson & Within,
 ): Promise<Page<Conversation | string>> {
   const { cursor, limit = DEFAULT_LIMIT } = options;
   const upTo = positionOf(cursor);
   const tallies = [...(await tallyAll(person))].filter(
     ([conversation, [, last]]) => last <= upTo && isWithin({ conversation }, options.within),
   );
+  tallies.sort(([, [, a]], [, [, b]]) => b - a);
   const items: (Conversation | string)[] = [];
   let bytes = 0;
-  for (const [name, [count, position]] of tallies.sort(([, [, a]], [, [, b]]) => b - a)) {
-    if (items.length >= limit || bytes >= LIMITS.pageBytes) return { items, cursor: String(position) };
-    await personSlice(person.pseudonym);
-    // The message at this position may have been deleted since it was counted.
-    for await (const row of newestRows(person, position, name)) {
-      items.push(options.asJson ? conversationJson(count, row) : { name, count, last: withRole(messageOf(row)) });
-      bytes += row.json.length;
-      break;
+  while (tallies.length > 0) {
+    const batch = await withFlags(person, tallies.splice(0, limit + 1), options);
+    const details = await findAllDetails(
+      person,
+      batch.map(([name]) => name),
+    ).catch(ignoreDamage);
+    for (const [at, [name, [count, position]]] of batch.entries()) {
+      if (items.length >= limit || bytes >= LIMITS.pageBytes) return { items, cursor: String(position) };
+      await personSlice(person.pseudonym);
+      // The message at this position may have been deleted since it was counted.
+      for await (const row of newestRows(person, position, name)) {
+        const stored = details?.[at] ?? (await readableDetails(person, name));
+        const json = await conversationJson(person, stored, count, row, options.brief);
+        items.push(options.asJson ? json : (JSON.parse(json) as Conversation));
+        bytes += json.length;
+        break;
+      }
     }
   }
   return { items };
 }
 
-function positionOf(cursor: string | undefined): number {
+/** Returns the conversations that have the flags which a list asks for. */
+async function withFlags<Entry extends readonly [string, Tally]>(
+  person: Person,
+  entries: Entry[],
+  wanted: ConversationOptions,
+): Promise<Entry[]> {
+  const asked = (["pinned", "archived"] as const).filter((flag) => wanted[flag] !== undefined);
+  if (asked.length === 0) return entries;
+  const flags = (person.flags ??= new Map<string, Details>());
+  // A change during the read removes its conversation from the map again.
+  for (let unknown; (unknown = entries.map(([name]) => name).filter((name) => !flags.has(name))).length > 0;) {
+    await personSlice(person.pseudonym);
+    for (const { name, details } of await findAllDetails(person, unknown))
+      flags.set(name, { pinned: details.pinned, archived: details.archived });
+  }
+  return entries.filter(([name]) => asked.every((flag) => (flags.get(name)?.[flag] ?? false) === wanted[flag]));
+}
+
+export function positionOf(cursor: string | undefined): number {
   if (cursor !== undefined && !/^[1-9]\d{0,15}$/.test(cursor)) throw unknownCursor();
   return Number(cursor ?? Infinity);
 }

@@ -10,6 +10,7 @@ import { applyChange } from "./activity.ts";
 import type { PersonListener } from "./listeners.ts";
 import type { Partition } from "./partition.ts";
 import type { PersonState } from "./people-in-memory.ts";
+import { type Details, isRecord } from "../model/details.ts";
 import type { Row } from "../model/row.ts";
 import { type Change, contentOf, JOURNAL_PURPOSE, type JournalRecord, rowFrom, STOPPED, Tail } from "./tail.ts";
 
@@ -45,6 +46,8 @@ export class Person {
   keptActivity: FileState["activity"];
   /** The folder may have files that are not in `files`, so the next flush must list it. */
   hasLeftovers = false;
+  /** The flags of the conversations that a list has filtered, because their rows are spread over all files. */
+  flags: Map<string, Pick<Details, "pinned" | "archived">> | undefined;
   readonly followers = new Set<PersonListener>();
   /** Held while a write waits because of backpressure. */
   readonly admitting = new Mutex();
@@ -217,7 +220,7 @@ export class Person {
       if (record.type === "open" || record.type === "copied") continue;
       const { changed } = record.type === "delta" ? record : record.message;
       if ((record.previous ?? changed - 1) !== covered) continue;
-      if (record.type !== "delta") applyChange(activity, record.message, key);
+      if (record.type !== "delta") applyChange(activity, record, key);
       covered = changed;
     }
     // The files have changes that the saved activity lacks, as after a restore or the writes of an older hub.
@@ -265,14 +268,15 @@ export class Person {
     else if (part === undefined) this.#retain(change, row.json, delta === undefined ? change : undefined);
     else this.#retain({ ...change, isRepeat: true }, JSON.stringify({ ...message, ...STOPPED }));
     this.tail.apply(change, row);
-    if (!isCompact) applyChange(this.activity, message, this.existingKey);
+    if (!isCompact) applyChange(this.activity, change, this.existingKey);
     this.partition.readAhead.drop(this, position);
     this.#waiting += 1;
     this.lastChangeMs = timeMs;
     this.partition.changed(this);
     const notice = { type, row, delta, timeMs, isQuiet: part !== undefined };
     for (const follower of this.followers) follower.notify(notice);
-    if (!notice.isQuiet) this.partition.services.broadcast.notify(notice, message.person, this.#durable);
+    if (isRecord(message)) this.flags?.delete(message.conversation);
+    else if (!notice.isQuiet) this.partition.services.broadcast.notify(notice, message.person, this.#durable);
     return row;
   }
 
@@ -329,7 +333,7 @@ export class Person {
   /** Makes this an unknown person again, after the key was deleted. */
   clear(): void {
     if (this.key !== undefined) this.partition.services.broadcast.notifyErased(this.key.name);
-    this.key = this.needs = this.#needsAfterFlush = this.#cacheKey = this.payer = undefined;
+    this.key = this.needs = this.#needsAfterFlush = this.#cacheKey = this.payer = this.flags = undefined;
     this.files = [];
     this.isListed = true;
     this.index = undefined;

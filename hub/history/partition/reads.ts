@@ -1,5 +1,6 @@
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { mapInParallel } from "../../../common/concurrency.ts";
+import { recordIn } from "../model/details.ts";
 import { leaveOut, type MissingPerson } from "../model/partial.ts";
 import { lacks } from "../parquet/file-index.ts";
 import type { ParquetFile } from "../parquet/format.ts";
@@ -211,12 +212,14 @@ export async function findByChannelId(
   });
 }
 
-/** Counts the messages of each conversation. It reads the rows of a file only if one of them was just deleted. */
+/** Counts the messages of each conversation. It reads the rows of a file only if one may have come or gone. */
 export function tallyAll(person: Person): Promise<Map<string, Tally>> {
   return consistently(person, async () => {
     const { files, tail } = person;
-    const deleted = [...tail.rows.values()].filter((row) => !isLive(row));
-    const stale = new Set(deleted.map(({ position }) => fileAt(files, position)));
+    const changed = [...tail.rows.values()].filter(
+      (row) => ["deleted", "complete", "interrupted"].includes(row.status) && recordIn(row) === undefined,
+    );
+    const stale = new Set(changed.map(({ position }) => fileAt(files, position)));
     const tallies = tallyConversations((await blockAt(person, Infinity)).rows);
     await mapInParallel(files, async (file) => {
       if (stale.has(file)) for await (const { rows } of blocksIn(person, file)) tallyConversations(rows, tallies);

@@ -46,6 +46,15 @@ export interface Services extends JournalStorage {
   space: Space;
   /** The delivery sets this while it is open. */
   dependents?: Dependents | undefined;
+  /** The delivery sets this too. */
+  answerers?: Answerers | undefined;
+}
+
+/** The bots and webhooks that get people's messages. */
+export interface Answerers {
+  /** Ends the running turns of a conversation up to a change. The caller holds the person's lock. */
+  stopAnswers(personId: string, conversation: string, upTo: number): void;
+  hasEndpointFor(conversation: string): boolean;
 }
 
 /** The part of `Erasures` that lower layers use without importing `erasure/`. */

@@ -39,6 +39,8 @@ export interface Change extends Effects {
   readonly origin: string | undefined;
   readonly mark?: string | undefined;
   readonly delta?: Delta | undefined;
+  /** The row was not a live message before this change. */
+  readonly wasHidden?: true;
   /** The journal had this change before, so it is not a new event. */
   readonly isRepeat?: true;
 }

@@ -2,9 +2,11 @@ import { randomUUID } from "node:crypto";
 import { isoTime } from "../../../common/text/iso-time.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Acting, Appended, AppendOptions, UpdateOptions } from "../model/backend.ts";
+import { answeredBy, isTurnReply } from "../model/author.ts";
 import type { Period, PersonKey } from "../keys/keys.ts";
 import {
   canonicalText,
+  DEFAULT_CONVERSATION,
   deletedMessage,
   type MessageInput,
   newMessage,
@@ -24,10 +26,13 @@ import {
   placeOf,
   withOfferedChoice,
 } from "./own-messages.ts";
+import { commitStop } from "./answers.ts";
+import { findDetails } from "./details.ts";
 import type { Person } from "./person.ts";
 import { attachmentsInUse, findRow, findRows } from "./reads.ts";
-import { attachmentsOf, isLive, isWithin, markOf, messageOf, type Row, withRole } from "../model/row.ts";
+import { attachmentsOf, hasContent, isLive, isWithin, markOf, messageOf, type Row, withRole } from "../model/row.ts";
 import type { FileReference, Message, MessagePatch } from "../model/schema.ts";
+import { prepareReplacement } from "./versions.ts";
 import { personSlice } from "../../load/time-slices.ts";
 
 // Checks a write against the history and commits it. The caller waits for durability.
@@ -66,6 +71,7 @@ export async function appendMessages(
       ? checkedAgainst(person, given, options).then((input) => accepted(input, index, newBefore))
       : accepted(given, index, newBefore);
   if (person.key === undefined) {
+    if (inputs[0]?.replaces !== undefined) throw unknownMessage(inputs[0].replaces);
     for (const [index, input] of inputs.entries()) await completed(input, index, index);
     if (isDryRun === true) return { messages: [], added: 0 };
   }
@@ -102,9 +108,11 @@ export async function appendMessages(
   }
   if (isDryRun === true) return { messages: [], added: 0 };
   if (isBatch) await personSlice(person.pseudonym);
+  const { conversation = DEFAULT_CONVERSATION, replaces } = fresh.get(ids[0] ?? "")?.input ?? {};
+  if (replaces === undefined) person.partition.writer.keepTogether();
+  else (await prepareReplacement(person, conversation, replaces, options.caller))();
   const timeMs = Date.now();
   const now = isoTime(timeMs);
-  person.partition.writer.keepTogether();
   const appended = new Map<string, Message>();
   for (const [id, { input, origin, mark }] of fresh) {
     const message = newMessage(name, id, person.nextChange, now, input);
@@ -160,13 +168,15 @@ function identityOf(
   at: number,
   count: number,
 ): Identity {
+  // The members of a group can change between a post and its retry.
+  const compared = input.byMember === true ? { ...input, copyTo: [] } : input;
   let keyed: Keyed | undefined;
   if (idempotencyKey !== undefined) {
-    const { id: _, ...content } = input;
+    const { id: _, ...content } = compared;
     const [id, origin] = [idOfKey(key, idempotencyKey, at), key.hash(`${count} ${canonicalText(content)}`)];
     keyed = { id, origin, tag: id.slice(-TAG_HALF) + origin.slice(-TAG_HALF) };
   }
-  if (input.id !== undefined) return { input, id: input.id, origin: key.hash(canonicalText(input)), keyed };
+  if (input.id !== undefined) return { input, id: input.id, origin: key.hash(canonicalText(compared)), keyed };
   return { input, id: keyed?.id ?? `ms_${randomUUID().replaceAll("-", "")}`, origin: keyed?.origin, keyed };
 }
 
@@ -174,7 +184,7 @@ function identityOf(
 const storedWith = ({ id, origin, tag }: Keyed, rows: ReadonlyMap<string, Row>): Row | undefined =>
   rows.get(id)?.origin === origin ? rows.get(id) : rows.get(tag);
 
-async function checkedAgainst(person: Person, input: MessageInput, by: Acting): Promise<MessageInput> {
+export async function checkedAgainst(person: Person, input: MessageInput, by: Acting): Promise<MessageInput> {
   if (by.isByPerson !== true) return withAttachments(person, input, by);
   await checkNoDotSegments(person, input);
   return withAttachments(person, await withOfferedChoice(person, input), by);
@@ -218,7 +228,14 @@ export async function updateMessage(
     person.admit(by.caller, versionsOf(old) * bytes, versionsOf(old));
   }
   const attach = patch.attach && (await withAttachments(person, { files: patch.attach }, by)).files;
-  const message = commitPatch(person, row, attach === undefined ? patch : { ...patch, attach }, old);
+  const isStop = patch.status === "interrupted" && isTurnReply(id) && person.partition.services.hubs.supports("stop");
+  const stored = isStop ? await findDetails(person, row.conversation) : undefined;
+  if (isStop) person.partition.writer.keepTogether();
+  let message = commitPatch(person, row, attach === undefined ? patch : { ...patch, attach }, old);
+  if (stored !== undefined) {
+    commitStop(person, stored, [person.tail.find(id) ?? row], Math.min(answeredBy(id), person.tail.changed));
+    message = messageOf(person.tail.find(id) ?? row);
+  }
   return isMinimal === true ? withoutContent(message) : withRole(message);
 }
 
@@ -243,14 +260,20 @@ export async function deleteMessage(person: Person, id: string, isByPerson = fal
   const row = await findRow(person, id);
   if (row === undefined) throw unknownMessage(id);
   if (isByPerson) checkNotOfChannel(messageOf(row), "delete");
-  if (isLive(row)) commitDeletion(person, row);
+  if (hasContent(row)) commitDeletion(person, row);
 }
 
 export function commitDeletion(person: Person, row: Row, origin = row.origin): void {
   const old = messageOf(row);
   const message = deletedMessage(old, person.nextChange);
   const released = attachmentsOf(old);
-  person.commit({ type: "deleted", message, origin, mark: row.mark, timeMs: Date.now(), copyTo: old.copyTo, released });
+  const effects = {
+    timeMs: Date.now(),
+    copyTo: old.copyTo,
+    released,
+    ...(!isLive(row) && { wasHidden: true as const }),
+  };
+  person.commit({ type: "deleted", message, origin, mark: row.mark, ...effects });
 }
 
 /** Removes the attachments of deleted messages, unless another message has them. It takes `person.writing` itself. */
@@ -267,7 +290,7 @@ export async function removeReleased(person: Person): Promise<void> {
   });
 }
 
-const conflict = (id: string | undefined): ConcordError =>
+export const conflict = (id: string | undefined): ConcordError =>
   new ConcordError(
     "CONCORD_IDEMPOTENCY_CONFLICT",
     id === undefined

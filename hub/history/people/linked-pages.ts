@@ -7,6 +7,7 @@ import type { ListOptions, Page } from "../model/schema.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import type { Range, StoredFile } from "../parquet/layout.ts";
 import { conversationJson, DEFAULT_LIMIT, isPageFull, unknownCursor } from "../partition/pages.ts";
+import { readableDetails } from "../partition/details.ts";
 import type { Person } from "../partition/person.ts";
 import { blockAt, blocksIn, consistently, lacksConversation, tallyAll } from "../partition/reads.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
@@ -142,7 +143,10 @@ async function readPart(person: Person, request: PartRequest): Promise<Part> {
   for (const { row, moment } of person.key?.id === id ? found : []) {
     if (items.length === limit || bytes >= request.bytes) return { items, hasMore: true };
     const count = tallies?.get(row.conversation)?.[0];
-    const json = count === undefined ? jsonWithRole(row) : conversationJson(count, row);
+    const json =
+      count === undefined
+        ? jsonWithRole(row)
+        : await conversationJson(person, await readableDetails(person, row.conversation), count, row);
     items.push({ json, mark: row.mark, place: [moment[0], numberOf(id), moment[1]] });
     bytes += json.length;
   }

@@ -30,7 +30,9 @@ const SETTINGS = {
 };
 
 const TABLE = `create or replace table messages (${COLUMNS.map((name) => `"${name}" ${TYPES[name]}`).join()})`;
+/** `is_copy` is a function instead of a column, because a new column could hide a query's own alias. */
 const SETUP = `
+  create macro is_copy(message) as json_exists(message, '$.group') or json_exists(message, '$.copied');
   set global TimeZone = 'UTC';
   set disabled_filesystems = 'LocalFileSystem';
   set lock_configuration = true`;

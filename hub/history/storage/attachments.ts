@@ -2,7 +2,8 @@ import { randomUUID } from "node:crypto";
 import { decrypted } from "../../../common/objects/packing.ts";
 import { type Folder, isMissing } from "../../../common/objects/location.ts";
 import type { EncryptionKey } from "../../../common/objects/encryption-keys.ts";
-import { Decryptor, Encryptor } from "../../../common/objects/encryption.ts";
+import { sliced } from "../../../common/objects/slices.ts";
+import { CHUNK_BYTES, Decryptor, Encryptor, HEADER_BYTES, TAG_BYTES } from "../../../common/objects/encryption.ts";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import type { UploadOptions } from "../model/backend.ts";
 import { decrypt, encrypt } from "../keys/cipher.ts";
@@ -74,11 +75,17 @@ export class Attachments {
     throw damaged(this.#folder.name + path);
   }
 
-  /** Yields the decrypted content of an attachment. The file is opened when it is first read. */
-  async *read(key: PersonKey, id: string): AsyncGenerator<Uint8Array> {
+  /** Yields the decrypted content of an attachment, or a part of it. The file is opened when it is first read. */
+  async *read(key: PersonKey, id: string, start = 0, length = Infinity): AsyncGenerator<Uint8Array> {
     const location = this.#folder.location(pathOf(key, id));
+    const skipped = Math.floor(start / CHUNK_BYTES);
+    async function* stored(): AsyncGenerator<Uint8Array> {
+      yield* sliced(await location.read(), 0, skipped === 0 ? Infinity : HEADER_BYTES);
+      if (skipped > 0) yield* await location.read(HEADER_BYTES + skipped * (CHUNK_BYTES + TAG_BYTES));
+    }
     try {
-      yield* decrypted(await location.read(), new Decryptor(location.name, { file: { keys: [encryptionKeyOf(key)] } }));
+      const decryptor = new Decryptor(location.name, { file: { keys: [encryptionKeyOf(key)] } }, skipped);
+      yield* sliced(decrypted(stored(), decryptor), start % CHUNK_BYTES, length);
     } catch (error) {
       if (isMissing(error)) throw unknownFile(id);
       // A failure of the storage has a cause. The decryptor's errors have none, and their advice is about backups.

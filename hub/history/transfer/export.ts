@@ -5,6 +5,7 @@ import { ByteWriter, type ColumnSource, ParquetWriter } from "hyparquet-writer";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Note } from "../model/access-schema.ts";
 import type { Download } from "../model/backend.ts";
+import { exportedDetails, exportedVersion, isRecord } from "../model/details.ts";
 import { INCOMPLETE, isListed, missingPerson, type MissingPerson } from "../model/partial.ts";
 import { contentColumns, publicColumns, schemaOf } from "../parquet/columns.ts";
 import type { Message, PersonInfo } from "../model/schema.ts";
@@ -19,8 +20,9 @@ export interface ExportSource {
    * Yields the JSON of the live messages in order, without those that were added after the export began.
    *
    * @param isPartial - an unreadable file fails the iteration only at its end
+   * @param isHidden - yields the earlier versions and the details of conversations that an earlier read has passed over
    */
-  read(isPartial?: boolean): AsyncIterable<readonly string[]>;
+  read(isPartial?: boolean, isHidden?: boolean): AsyncIterable<readonly string[]>;
 }
 
 /** One history of an archive. */
@@ -97,7 +99,10 @@ async function* allEntries(
         if (!isListed(missing, person)) missing.push(missingPerson(person, error));
       }
     }
-    const source = { ...history.source, read: () => untilFailure(history.source.read(true)) };
+    const source = {
+      ...history.source,
+      read: (_?: boolean, isHidden?: boolean) => untilFailure(history.source.read(true, isHidden)),
+    };
     for await (const { name, content, compress } of untilFailure(entries({ ...history, source })))
       yield { name: folder + name, content: untilFailure(content), compress };
   }
@@ -132,6 +137,7 @@ async function* entries(history: Exported): AsyncGenerator<Entry> {
   }
   yield { name: "messages.parquet", content: parquet(firstRead(), source.flow), compress: false };
   yield { name: "messages.jsonl", content: secondRead(), compress: true };
+  yield* hiddenEntries(source);
   const list: object[] = [];
   for await (const { id, name, type, bytes, content } of files) {
     yield { name: `files/${safeName(id)}/${safeName(name)}`, content, compress: false };
@@ -141,6 +147,27 @@ async function* entries(history: Exported): AsyncGenerator<Entry> {
   if (info !== undefined) yield { name: "person.json", content: jsonLines([info]), compress: true };
   const notes = (await history.notes?.()) ?? [];
   if (notes.length > 0) yield { name: "notes.jsonl", content: jsonLines(notes), compress: true };
+}
+
+/** A history without earlier versions or details gets neither file. */
+async function* hiddenEntries(source: ExportSource): AsyncGenerator<Entry> {
+  const conversations: object[] = [];
+  async function* versions(): Bytes {
+    for await (const lines of source.read(false, true))
+      for (const row of lines.map((line) => JSON.parse(line) as Message)) {
+        if (isRecord(row)) conversations.push(...exportedDetails(row));
+        else yield* jsonLines([exportedVersion(row)]);
+      }
+  }
+  const lines = versions()[Symbol.asyncIterator]();
+  const first = await lines.next();
+  async function* content(): Bytes {
+    yield first.value as Uint8Array;
+    yield* { [Symbol.asyncIterator]: () => lines };
+  }
+  if (first.done !== true) yield { name: "versions.jsonl", content: content(), compress: true };
+  if (conversations.length > 0)
+    yield { name: "conversations.jsonl", content: jsonLines(conversations), compress: true };
 }
 
 const linesOf = (batch: readonly string[]): string => `${batch.join("\n")}\n`;

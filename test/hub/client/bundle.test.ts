@@ -4,6 +4,7 @@ import { rolldown } from "rolldown";
 import { expect, test } from "vitest";
 import * as browser from "../../../hub/client/browser.ts";
 import * as node from "../../../hub/client/index.ts";
+import { BROWSER_PLUGINS } from "../../../tools/build/library.ts";
 
 const CLIENT = join(import.meta.dirname, "../../../hub/client");
 const PAGE = `
@@ -17,7 +18,7 @@ test("a page with a chat is below 20 KB compressed, and needs nothing of Node.js
     resolveId: (id: string) => (id === "page" ? id : undefined),
     load: (id: string) => (id === "page" ? PAGE : undefined),
   };
-  await using bundle = await rolldown({ input: "page", platform: "browser", plugins: [page] });
+  await using bundle = await rolldown({ input: "page", platform: "browser", plugins: [page, ...BROWSER_PLUGINS] });
   const { output } = await bundle.generate({ minify: true });
   const [{ code, imports, moduleIds }] = output;
   expect([output.length, imports, moduleIds.filter((id) => id.includes("typebox"))]).toEqual([1, [], []]);

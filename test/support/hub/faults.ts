@@ -115,7 +115,7 @@ export class StorageFaults {
       readEnd: (name, bytes) => step(`folder.read ${name}`, () => folder.readEnd(name, bytes)),
       location: (name) => ({
         name: folder.location(name).name,
-        read: () => step(`folder.read ${name}`, () => folder.location(name).read()),
+        read: (start) => step(`folder.read ${name}`, () => folder.location(name).read(start)),
         write: (bytes) => step(`folder.write ${name}`, () => folder.location(name).write(bytes)),
         remove: () => step(`folder.remove ${name}`, () => folder.location(name).remove()),
       }),

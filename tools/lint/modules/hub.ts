@@ -64,6 +64,12 @@ const HISTORY: readonly Module[] = [
     packages: [ANY],
   },
   {
+    folder: "hub/history/conversations/",
+    purpose: "The details of conversations, the posts of a group's members, and the search in one history.",
+    imports: [...HISTORY_BASE, "hub/cluster/", ...history("model/", "parquet/", "partition/", "files/")],
+    packages: [ANY],
+  },
+  {
     folder: "hub/history/erasure/",
     purpose: "Erases people: their keys, files, links and tokens, and their names in the histories of groups.",
     imports: [
@@ -253,6 +259,13 @@ export const HUB: readonly Module[] = [
     imports: [...HUB_BASE, ...history("client/", "model/"), ...delivery("turn-limits.ts")],
     types: [...delivery("schema.ts", "turn-schema.ts", "campaign-schema.ts", "status-schema.ts")],
     packages: [ANY],
+  },
+  {
+    folder: "hub/chat/",
+    purpose: "`concord-kv/chat`: the transport for `useChat`, a live list of conversations, and the outbox of a page.",
+    imports: history("model/author.ts"),
+    types: ["hub/client/", ...history("model/schema.ts")],
+    packages: [],
   },
   {
     folder: "hub/api/",

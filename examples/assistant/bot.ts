@@ -1,0 +1,30 @@
+import { createOpenAICompatible } from "@ai-sdk/openai-compatible";
+import { isStepCount, jsonSchema, streamText, tool } from "ai";
+import { withSteps } from "concord-kv/chat";
+import { connect } from "concord-kv/hub";
+
+const { HUB_URL = "http://127.0.0.1:8480", HUB_TOKEN, MODEL_URL = "", MODEL_KEY = "", MODEL = "" } = process.env;
+const model = createOpenAICompatible({ name: "model", baseURL: MODEL_URL, apiKey: MODEL_KEY })(MODEL);
+const hub = await connect({ url: HUB_URL, token: HUB_TOKEN });
+
+const clock = tool({
+  description: "Returns the present time. Call it only when the user asks for the time or the date",
+  inputSchema: jsonSchema({ type: "object", properties: {} }),
+  execute: () => ({ time: new Date().toISOString() }),
+});
+
+await hub.receive(
+  "assistant",
+  async (turn) => {
+    const { person, conversation, text, signal } = turn;
+    const title = Array.from(text.replace(/\s+/g, " ").trim()).slice(0, 60).join("");
+    if (title !== "" && (await hub.getConversation(person, conversation)).title === undefined)
+      await hub.updateConversation(person, conversation, { title });
+
+    const messages = await turn.modelMessages({ limit: 40, documents: "text" });
+    const { stream } = streamText({ model, messages, tools: { clock }, stopWhen: isStepCount(3), abortSignal: signal });
+    await turn.reply(withSteps(stream, { reasoning: true, tools: true }), { format: "markdown" });
+  },
+  // A person is watching, so a crashed bot is replaced and a failure is shown within seconds.
+  { quietMs: 0, parallel: 4, leaseMs: 4000, attempts: 2 },
+);

@@ -1,0 +1,319 @@
+import { ignore } from "../../common/concurrency.ts";
+import { ConcordError, isTemporary } from "../../common/errors.ts";
+import type { Chat, ChatMessage } from "../client/chat.ts";
+import type { Hub } from "../client/hub.ts";
+import { FileUrls, type GivenFile } from "./files.ts";
+import type { ChatSource } from "./outbox.ts";
+import { type Progress, progressOf } from "./progress.ts";
+import { type Chunk, chunksBetween, type HubUIMessage, isShown, type Part, toUIMessage } from "./ui-messages.ts";
+import { versionsOf } from "./versions.ts";
+
+/** The part of a UI message that the transport reads. */
+interface GivenMessage {
+  readonly id: string;
+  readonly role: string;
+  readonly parts: readonly { readonly type: string }[];
+}
+
+interface Request {
+  readonly trigger: "submit-message" | "regenerate-message";
+  readonly messageId: string | undefined;
+  readonly messages: readonly GivenMessage[];
+  readonly abortSignal?: AbortSignal | undefined;
+}
+
+/** The functions of `useChat` through which the transport keeps it current. */
+export interface ChatHelpers<Message extends { id: string }> {
+  readonly setMessages: (update: (current: Message[]) => Message[]) => void;
+  readonly resumeStream: () => unknown;
+}
+
+/** One stream that `useChat` is reading. */
+interface Reading {
+  readonly controller: ReadableStreamDefaultController<Chunk>;
+  /** Returns whether the chat shows the effect of the request. */
+  hasBegun: () => boolean;
+  sentId?: string | undefined;
+  answerId?: string;
+  parts: readonly Part[];
+}
+
+const FAILED = "The assistant could not answer. Try again";
+
+/** After a temporary failure, the chat sends a message again by itself, so its stream stays open. */
+const isRejected = ({ problem }: ChatMessage): boolean => problem !== undefined && !isTemporary(problem);
+
+/**
+ * A transport for the AI SDK's `useChat`, for one conversation of the person whose token `hub` has. A bot answers, so
+ * an answer does not depend on any page. Every device shows it, can resume it and can stop it (ADR 73).
+ */
+export class HubChatTransport {
+  readonly resumeStreamIsReplay = true;
+  /** The chat that the transport is built on. Use it to load further pages, and to show the connection's state. */
+  readonly chat: Chat;
+  readonly #hub: Hub;
+  readonly #person: string;
+  readonly #conversation: string;
+  readonly #files: FileUrls;
+  #ui: ChatHelpers<{ id: string }> | undefined;
+  #reading: Reading | undefined;
+  /** The messages that `useChat` was last given. Those that a request lacks are the ones that it replaces. */
+  #given: readonly { id: string }[] = [];
+  /** The first message that a running request is replacing. */
+  #replaced: string | undefined;
+  /** Requests run in order, so that a stop cannot overtake its question. */
+  #requests: Promise<unknown> = Promise.resolve();
+  #sending: Promise<unknown> | undefined;
+  /** No stream is resumed for the questions up to this change, because they were stopped or their failure was shown. */
+  #settledAt = -1;
+  #isClosing = false;
+  #unsubscribe = ignore;
+
+  /** @param source - pass an outbox, so that unsent messages outlast a reload */
+  constructor(hub: Hub, conversation: string, source: ChatSource = hub) {
+    this.chat = source.chat(conversation, { details: true });
+    this.#hub = hub;
+    this.#person = hub.identity?.person ?? "";
+    this.#conversation = conversation;
+    this.#files = new FileUrls(this.chat, () => this.#update());
+  }
+
+  /**
+   * Keeps `useChat` current: it loads the messages, shows what other devices do, resumes answers, and lets `stop` stop
+   * the bot. Call it in an effect, and return its result.
+   */
+  attach<Message extends { id: string }>(helpers: ChatHelpers<Message>): () => void {
+    const ui = (this.#ui = { ...helpers } as unknown as ChatHelpers<{ id: string }>);
+    const unsubscribe = this.chat.subscribe(() => this.#update());
+    this.#update();
+    return () => {
+      if (this.#ui === ui) this.#ui = undefined;
+      unsubscribe();
+    };
+  }
+
+  sendMessages(request: Request): Promise<ReadableStream<Chunk>> {
+    const { messages, trigger } = request;
+    const ids = new Set(messages.map(({ id }) => id));
+    const lastKept = this.#given.findLastIndex(({ id }) => ids.has(id));
+    const isNew = trigger === "submit-message" && messages.at(-1)?.role === "user";
+    const target = request.messageId ?? this.#given[lastKept + 1]?.id;
+    const isQuestion = !isNew && target !== undefined && ids.has(target);
+    this.#replaced = isQuestion ? this.#given[lastKept + 1]?.id : target;
+    const last = messages.at(-1) as GivenMessage;
+    const stream = this.#open(request.abortSignal, () => false);
+    const reading = this.#reading as Reading;
+    this.#enqueue(async () => {
+      await (isNew ? this.#submit(reading, last, target) : this.#regenerate(reading, target ?? last.id));
+      this.#update();
+    }).catch((error: unknown) => this.#fail(reading, error));
+    return Promise.resolve(stream);
+  }
+
+  async reconnectToStream(request: { readonly abortSignal?: AbortSignal }): Promise<ReadableStream<Chunk> | null> {
+    if (this.chat.getSnapshot().details === undefined) await this.#loaded();
+    if (request.abortSignal?.aborted === true || !this.#needsStream()) return null;
+    const stream = this.#open(request.abortSignal, () => true);
+    this.#update();
+    return stream;
+  }
+
+  /** Stops the answer, on every device. The text so far stays. */
+  async stop(): Promise<void> {
+    const before = this.#settledAt;
+    this.#settledAt = Infinity;
+    try {
+      this.#settledAt =
+        (await this.#enqueue(() => this.#sending).then(() => this.#hub.stop(this.#person, this.#conversation)))
+          .stopped ?? before;
+    } catch (error) {
+      this.#settledAt = before;
+      throw error;
+    } finally {
+      this.#update();
+    }
+  }
+
+  /** Switches to one of the `versions` in a message's metadata. */
+  async chooseVersion(id: string): Promise<void> {
+    await this.#enqueue(() => this.#hub.chooseVersion(this.#person, this.#conversation, id));
+  }
+
+  /** Returns a URL for `href`, given the `url` of a file part. Only pictures are downloaded without this call. */
+  fileUrl(url: string): Promise<string> {
+    return this.#files.resolve(url);
+  }
+
+  #enqueue<Result>(work: () => Result | Promise<Result>): Promise<Result> {
+    const result = this.#requests.then(work);
+    this.#requests = result.catch(ignore);
+    return result;
+  }
+
+  #find(id: string | undefined): ChatMessage | undefined {
+    return this.chat.getSnapshot().messages.find((each) => each.id === id);
+  }
+
+  async #submit(reading: Reading, { id, parts }: GivenMessage, target: string | undefined): Promise<void> {
+    const text = parts.flatMap((part) => (part.type === "text" && "text" in part ? String(part.text) : [])).join("\n");
+    const files = await Promise.all(
+      parts.filter(({ type }) => type === "file").map((part) => this.#files.read(part as unknown as GivenFile)),
+    );
+    const old = this.#find(target);
+    if (old?.status === "unsent") this.chat.discard(old.id);
+    const replaces = old?.status === "unsent" ? old.replaces : target;
+    // An edit has the id of the message that it replaces, which that message keeps.
+    const options = { ...(id !== target && { id }), ...(replaces !== undefined && { replaces }), files };
+    const sending = this.chat.send(text.toWellFormed(), options);
+    this.#replaced = undefined;
+    reading.hasBegun = () => true;
+    reading.sentId = this.chat.getSnapshot().messages.at(-1)?.id;
+    // The chat keeps the order from here on, and shows the next message at once.
+    this.#sending = sending;
+  }
+
+  async #regenerate(reading: Reading, id: string): Promise<void> {
+    await this.#sending;
+    if (this.#find(id)?.status === "unsent") {
+      this.#sending = this.chat.retry((reading.sentId = id));
+      reading.hasBegun = () => true;
+      return;
+    }
+    const { askedAt } = this.#progress();
+    await this.#hub.regenerate(this.#person, this.#conversation, id);
+    if (this.chat.getSnapshot().hasNewer === true) await this.chat.jumpTo();
+    reading.hasBegun = () => this.#progress().askedAt > askedAt;
+  }
+
+  #loaded(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const check = (): void => {
+        const { details, connection, error } = this.chat.getSnapshot();
+        if (details === undefined && connection !== "closed") return;
+        // A stream that follows keeps the chat's connection.
+        setTimeout(unsubscribe);
+        if (details === undefined) reject(error ?? new ConcordError("CONCORD_STOPPED", "The chat is closed"));
+        else resolve();
+      };
+      const unsubscribe = this.chat.subscribe(check);
+      check();
+    });
+  }
+
+  /** Returns the messages as they will be when the running edits and regenerations are stored. */
+  #messages(): ChatMessage[] {
+    const all = this.chat.getSnapshot().messages.filter(isShown);
+    const waiting = all.filter(({ position }) => position === 0);
+    const edits = waiting.filter((each) => !isRejected(each));
+    const end = all.findIndex(({ id }) => id === this.#replaced || edits.some(({ replaces }) => replaces === id));
+    if (this.#find(this.#replaced) === undefined) this.#replaced = undefined;
+    return end < 0 ? all : [...new Set([...all.slice(0, end), ...waiting])];
+  }
+
+  #progress(): Progress {
+    const messages = this.#messages().filter((each) => !isRejected(each));
+    return progressOf(messages, this.chat.getSnapshot().details);
+  }
+
+  #needsStream(): boolean {
+    const { details, hasNewer, connection } = this.chat.getSnapshot();
+    const { state, askedAt } = this.#progress();
+    if (details === undefined || hasNewer === true || connection === "closed") return false;
+    return state !== "done" && (askedAt || Number.MAX_SAFE_INTEGER) > this.#settledAt;
+  }
+
+  #open(signal: AbortSignal | undefined, hasBegun: Reading["hasBegun"]): ReadableStream<Chunk> {
+    if (this.#reading !== undefined) this.#close(this.#reading);
+    let reading: Reading;
+    const stream = new ReadableStream<Chunk>({
+      start: (controller) => void (reading = this.#reading = { controller, hasBegun, parts: [] }),
+      cancel: () => this.#release(reading),
+    });
+    this.#unsubscribe = this.chat.subscribe(() => this.#update());
+    // `useChat` also aborts when its component unmounts, and that must not stop the bot. React then detaches the
+    // transport in the same step.
+    const onAbort = (): void => {
+      const ui = this.#reading === reading ? this.#ui : undefined;
+      this.#close(reading);
+      queueMicrotask(
+        () => ui !== undefined && ui === this.#ui && this.#reading === undefined && void this.stop().catch(ignore),
+      );
+    };
+    signal?.addEventListener("abort", onAbort);
+    return stream;
+  }
+
+  #release(reading: Reading): void {
+    if (this.#reading !== reading) return;
+    const unsubscribe = this.#unsubscribe;
+    this.#reading = undefined;
+    // `useChat` is still applying the last chunks, which must not overwrite newer messages or the next status.
+    this.#isClosing = true;
+    setTimeout(() => {
+      this.#isClosing = false;
+      this.#update();
+      unsubscribe();
+    });
+  }
+
+  #close(reading: Reading, last?: Chunk): void {
+    if (this.#reading !== reading) return;
+    if (last !== undefined) reading.controller.enqueue(last);
+    reading.controller.close();
+    this.#release(reading);
+  }
+
+  #fail(reading: Reading, error: unknown): void {
+    this.#replaced = undefined;
+    if (this.#reading === reading) reading.controller.error(error);
+    this.#release(reading);
+  }
+
+  #update(): void {
+    const snapshot = this.chat.getSnapshot();
+    const reading = this.#reading;
+    if (reading !== undefined && snapshot.connection === "closed")
+      this.#fail(reading, snapshot.error ?? new Error(FAILED));
+    const versions = versionsOf(snapshot);
+    const toUI = (message: ChatMessage): HubUIMessage =>
+      toUIMessage(message, versions.get(message.id), this.#files.urlOf);
+    if (this.#reading?.hasBegun() === true) this.#advance(this.#reading, toUI);
+    if (this.#ui === undefined || this.#isClosing || snapshot.details === undefined) return;
+    const messages = (this.#given = this.#messages().map(toUI));
+    // The stream writes the growing answer.
+    const streamed = this.#reading?.answerId;
+    this.#ui.setMessages((current) =>
+      messages.flatMap((each): { id: string }[] =>
+        each.id === streamed ? current.filter(({ id }) => id === streamed) : [each],
+      ),
+    );
+    if (this.#reading === undefined && this.#needsStream()) this.#ui.resumeStream();
+  }
+
+  #advance(reading: Reading, toUI: (message: ChatMessage) => HubUIMessage): void {
+    const { state, answer, askedAt } = this.#progress();
+    const last = this.chat.getSnapshot().messages.at(-1);
+    if (last !== undefined && isRejected(last) && last.id === reading.sentId) {
+      this.#fail(reading, last.problem);
+      return;
+    }
+    const send = (chunk: Chunk): void => reading.controller.enqueue(chunk);
+    if (reading.answerId === undefined && answer !== undefined) {
+      send({ type: "start", messageId: (reading.answerId = answer.id) });
+      send({ type: "start-step" });
+    }
+    const own = this.#find(reading.answerId);
+    if (own !== undefined) {
+      const { parts, metadata } = toUI(own);
+      const chunks = chunksBetween(reading.parts, parts);
+      if (chunks.length > 0 || state !== "pending")
+        chunks.push({ type: "message-metadata", messageMetadata: metadata });
+      chunks.forEach(send);
+      reading.parts = parts;
+    }
+    if (state === "failed") this.#settledAt = Math.max(this.#settledAt, askedAt);
+    if (state === "failed") this.#close(reading, { type: "error", errorText: FAILED });
+    else if (state === "done" || reading.answerId !== answer?.id || this.chat.getSnapshot().hasNewer === true)
+      this.#close(reading, { type: "finish" });
+  }
+}

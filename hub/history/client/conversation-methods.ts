@@ -1,0 +1,95 @@
+import { ignore } from "../../../common/concurrency.ts";
+import type { Backend } from "../model/backend.ts";
+import type * as schema from "../model/schema.ts";
+
+/** Measures the operations of a history. */
+export interface Meter {
+  call<Result>(operation: string, work: (tally: { rows: number; bytes: number }) => Promise<Result>): Promise<Result>;
+  stream<Item>(operation: string, source: AsyncIterable<Item>): AsyncIterable<Item>;
+}
+
+type Info = Promise<schema.ConversationInfo>;
+
+/** The methods of `History` and `Hub` that concern whole conversations. */
+export class ConversationMethods {
+  readonly #backend: Backend;
+  readonly #meter: Meter;
+
+  protected constructor(backend: Backend, meter: Meter) {
+    this.#backend = backend;
+    this.#meter = meter;
+  }
+
+  /**
+   * Returns a page of conversations, starting with the one that has the newest message.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * for (const { name, count } of (await history.conversations("ann")).items) console.log(name, count);
+   * ```
+   */
+  conversations(person: string, options?: schema.ConversationOptions): Promise<schema.Page<schema.Conversation>> {
+    return measuredPage(this.#meter, "conversations", () => this.#backend.conversations(person, options));
+  }
+
+  /** Deletes the messages, earlier versions and details of a conversation. It succeeds for an unknown conversation too. */
+  deleteConversation(person: string, conversation: string): Promise<void> {
+    return this.#meter.call("deleteConversation", () =>
+      this.#backend.deleteConversation(person, conversation).then(ignore),
+    );
+  }
+
+  /** Returns a conversation's title, flags, data, read state and other versions. An unknown conversation has none. */
+  getConversation(person: string, conversation: string): Info {
+    return this.#backend.details.get(person, conversation);
+  }
+
+  /** Changes a conversation's title, flags or data, or the members who may post to a group's conversation. */
+  updateConversation(person: string, conversation: string, patch: schema.ConversationPatch): Info {
+    return this.#backend.details.update(person, conversation, patch);
+  }
+
+  /** Records that the person has read a conversation up to a message. An older message changes nothing. */
+  markRead(person: string, conversation: string, message: string): Info {
+    return this.#backend.details.act(person, conversation, "read", message);
+  }
+
+  /** Stops the answer that a bot is writing or is about to write. The text so far stays. */
+  stop(person: string, conversation: string): Info {
+    return this.#backend.details.act(person, conversation, "stop");
+  }
+
+  /** Asks bots for a new answer. `message` is the id of the present answer, or else of the question. */
+  regenerate(person: string, conversation: string, message: string): Info {
+    return this.#backend.details.act(person, conversation, "regenerate", message);
+  }
+
+  /** Switches to the version of a conversation that begins with a message, which is one of its `branches`. */
+  chooseVersion(person: string, conversation: string, message: string): Info {
+    return this.#backend.details.act(person, conversation, "choose", message);
+  }
+
+  /** Returns the members of a group's conversation, and how far each has read. */
+  listMembers(person: string, conversation: string): Promise<schema.MemberList> {
+    return this.#backend.details.members(person, conversation);
+  }
+
+  /** Returns the person's messages that contain all words of `search`. Pass its `cursor` to continue the search. */
+  search(person: string, request: schema.HistorySearch): Promise<schema.MatchPage> {
+    return this.#backend.search(person, request);
+  }
+}
+
+export const measuredPage = <Result extends schema.Page<unknown>>(
+  meter: Meter,
+  operation: string,
+  read: () => Promise<Result>,
+): Promise<Result> =>
+  meter.call(operation, async (tally) => {
+    const page = await read();
+    tally.rows = page.items.length;
+    return page;
+  });

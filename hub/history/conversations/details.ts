@@ -1,0 +1,149 @@
+import { mapInParallel } from "../../../common/concurrency.ts";
+import { invalidArgument } from "../../../common/errors.ts";
+import type { Hubs } from "../../cluster/hubs.ts";
+import type { Acting, ConversationAction, DetailsBackend } from "../model/backend.ts";
+import { type Details, patchedDetails } from "../model/details.ts";
+import { checked, checkedName, tooLarge } from "../model/input.ts";
+import { LIMITS } from "../model/limits.ts";
+import { isLive, messageOf } from "../model/row.ts";
+import { type ConversationInfo, ConversationPatch, type MemberList } from "../model/schema.ts";
+import { unknownMessage } from "../model/visibility.ts";
+import { stopAnswers } from "../partition/answers.ts";
+import { commitDetails, describe, findDetails, type Stored } from "../partition/details.ts";
+import { checkNoDotSegments, notMember } from "../partition/own-messages.ts";
+import type { Person } from "../partition/person.ts";
+import { findRow } from "../partition/reads.ts";
+import type { ForPerson, Runner } from "../partition/runner.ts";
+import { choose, regenerate } from "../partition/versions.ts";
+import { keyForWriting } from "../partition/writes.ts";
+
+interface Request extends Acting {
+  readonly conversation: string;
+}
+
+interface Update extends Request {
+  readonly name: string;
+  readonly patch: ConversationPatch;
+}
+
+interface Action extends Request {
+  readonly action: ConversationAction;
+  readonly message: string;
+}
+
+/** The part of a conversation's details that concerns its group. */
+interface Membership extends Pick<ConversationInfo, "group" | "members"> {
+  readonly read?: Details["read"];
+}
+
+/** Reads and changes the details of conversations. It works at any hub. */
+export class Conversations implements DetailsBackend {
+  readonly #hubs: Hubs;
+  readonly #pseudonymOf: (name: string) => string;
+  readonly #get: ForPerson<string, ConversationInfo>;
+  readonly #update: ForPerson<Update, ConversationInfo>;
+  readonly #act: ForPerson<Action, ConversationInfo>;
+  readonly #membership: ForPerson<string, Membership>;
+
+  constructor(hubs: Hubs, runner: Runner, pseudonymOf: (name: string) => string) {
+    this.#hubs = hubs;
+    this.#pseudonymOf = pseudonymOf;
+    this.#get = runner.defineRead("getConversation", async (person, name: string) =>
+      describe(person, await findDetails(person, name)),
+    );
+    this.#update = runner.defineWrite("updateConversation", async (person, request: Update) =>
+      describe(person, await update(person, request)),
+    );
+    this.#act = runner.defineWrite("actOnConversation", async (person, request: Action) =>
+      describe(person, await act(person, request)),
+    );
+    this.#membership = runner.defineRead("membership", async (person, name: string) => {
+      const { record, details } = await findDetails(person, name);
+      const { group, copyTo: members } = record ?? {};
+      return {
+        ...(details.membership === "member" && group && { group }),
+        ...(members && { members }),
+        read: details.read,
+      };
+    });
+  }
+
+  async get(name: string, conversation: string): Promise<ConversationInfo> {
+    const pseudonym = this.#pseudonymOf(name);
+    checkedName("conversation", conversation);
+    // No conversation has details until every hub can read them.
+    return this.#hubs.supports("details") ? this.#get(pseudonym, conversation) : { name: conversation, changed: 0 };
+  }
+
+  async update(name: string, conversation: string, given: unknown, by: Acting = {}): Promise<ConversationInfo> {
+    const patch = checked("patch", ConversationPatch, given);
+    const bytes = Buffer.byteLength(JSON.stringify(patch.data ?? {}));
+    if (bytes > LIMITS.dataBytes) throw tooLarge(`patch.data has ${bytes} bytes, expected at most ${LIMITS.dataBytes}`);
+    if (Object.keys(patch).length === 0)
+      throw invalidArgument("patch is empty, expected title, pinned, archived, data or members");
+    if (patch.members !== undefined)
+      patch.members = [...new Set(patch.members?.map((each, at) => checkedName(`patch.members[${at}]`, each)))];
+    if (patch.members?.includes(name) === true)
+      throw invalidArgument("patch.members includes the group itself. List only its members");
+    this.#hubs.require("details");
+    const request = { name, conversation: checkedName("conversation", conversation), patch, ...by };
+    return this.#update(this.#pseudonymOf(name), request);
+  }
+
+  async act(
+    name: string,
+    conversation: string,
+    action: ConversationAction,
+    id?: string,
+    by: Acting = {},
+  ): Promise<ConversationInfo> {
+    const message = action === "stop" ? "" : checkedName("message", id);
+    this.#hubs.require(action === "stop" ? "stop" : action === "read" ? "details" : "versions");
+    const request = { conversation: checkedName("conversation", conversation), action, message, ...by };
+    return this.#act(this.#pseudonymOf(name), request);
+  }
+
+  /** Returns the members of a group's conversation and what each has read, to the group or to one of them. */
+  async members(name: string, conversation: string): Promise<MemberList> {
+    checkedName("conversation", conversation);
+    this.#hubs.require("details");
+    const membershipOf = (person: string): Promise<Membership> =>
+      this.#membership(this.#pseudonymOf(person), conversation);
+    const own = await membershipOf(name);
+    const group = own.members === undefined ? own.group : name;
+    const members = own.members ?? (group === undefined ? [] : (await membershipOf(group)).members);
+    if (members === undefined || (group !== name && !members.includes(name))) throw notMember(conversation);
+    const items = await mapInParallel(members, async (person) => {
+      const { read, group: theirs } = await membershipOf(person);
+      return { person, ...(theirs === group && read && { read: read.id, readUpTo: read.time }) };
+    });
+    return { items };
+  }
+}
+
+async function update(person: Person, { name, conversation, patch, caller, isByPerson }: Update): Promise<Stored> {
+  if (isByPerson === true) await checkNoDotSegments(person, { conversation });
+  const old = await findDetails(person, conversation);
+  const to = [...new Set([...(old.record?.copyTo ?? []), ...(patch.members ?? [])])];
+  if (caller !== undefined) person.admit(caller, Buffer.byteLength(JSON.stringify(patch)), 1 + to.length);
+  await keyForWriting(person, name);
+  const details = patchedDetails(old.details, patch);
+  const isCopied = to.length > 0 && (patch.members !== undefined || details.title !== old.details.title);
+  const copies = isCopied ? { to, isNew: patch.members !== undefined } : undefined;
+  return commitDetails(person, old, details, { ...(patch.members && { copyTo: patch.members }), copies });
+}
+
+async function act(person: Person, { conversation, action, message, caller }: Action): Promise<Stored> {
+  // Stopping frees resources, so it needs no share of the space.
+  if (action === "stop") return stopAnswers(person, conversation);
+  if (action === "regenerate") return regenerate(person, conversation, message, caller);
+  if (action === "choose") return choose(person, conversation, message, caller);
+  const row = await findRow(person, message);
+  if (row?.conversation !== conversation || !isLive(row)) throw unknownMessage(message);
+  const old = await findDetails(person, conversation);
+  // A device that is behind must not move the mark back.
+  if (row.position <= (old.details.read?.position ?? 0)) return old;
+  if (caller !== undefined) person.admit(caller);
+  const { id, position, time } = messageOf(row);
+  return commitDetails(person, old, { ...old.details, read: { id, position, time } });
+}

@@ -1,0 +1,85 @@
+import type { Hubs } from "../../cluster/hubs.ts";
+import { CallerQueues } from "../../load/caller-queues.ts";
+import type { Within } from "../model/backend.ts";
+import { checked } from "../model/input.ts";
+import { isLive } from "../model/row.ts";
+import { HistorySearch, type MatchPage, type MessageMatch } from "../model/schema.ts";
+import { selectInWorker } from "../parquet/encoder.ts";
+import { fileAt } from "../parquet/layout.ts";
+import { TextSearch } from "../parquet/matches.ts";
+import { ALL_TIME } from "../parquet/select.ts";
+import { positionOf } from "../partition/pages.ts";
+import type { Person } from "../partition/person.ts";
+import { consistently, lacksConversation } from "../partition/reads.ts";
+import type { Runner } from "../partition/runner.ts";
+
+// Searches one history, from its newest file to its oldest. Like the search of all people, it has no index (ADR 67).
+
+type Request = HistorySearch & Within;
+export type Search = (pseudonym: string, given: unknown, by?: Within) => Promise<MatchPage>;
+
+const SEARCH_MS = 2000;
+const DEFAULT_MATCHES = 20;
+/** Searches take turns file by file, so only this many files are in memory however many people search. */
+const FILES = new CallerQueues(4);
+
+export function defineSearch(hubs: Hubs, runner: Runner): Search {
+  const search = runner.defineRead("searchHistory", searchHistory);
+  return async (pseudonym, given, { within } = {}) => {
+    const request = checked("query", HistorySearch, given);
+    hubs.require("historySearch");
+    return search(pseudonym, {
+      ...request,
+      within: request.conversation === undefined ? within : [request.conversation],
+    });
+  };
+}
+
+async function searchHistory(person: Person, request: Request): Promise<MatchPage> {
+  const { search, cursor, limit = DEFAULT_MATCHES } = request;
+  const deadlineMs = performance.now() + SEARCH_MS;
+  const items: MessageMatch[] = [];
+  let last = Math.min(person.tail.changed, positionOf(cursor));
+  if (new TextSearch(search).isEmpty) return { items };
+  while (last > 0 && items.length < limit && performance.now() < deadlineMs) {
+    const [upTo, room] = [last, limit - items.length];
+    await FILES.enter("", 1);
+    const { first, matches } = await consistently(person, () => searchFile(person, request, upTo, room)).finally(() =>
+      FILES.leave("", 1),
+    );
+    items.push(...matches);
+    last = (matches[room - 1]?.position ?? first) - 1;
+  }
+  return { items, ...(last > 0 && { cursor: String(last) }) };
+}
+
+/** Returns the newest matches up to a position, from the file that covers it or else from the tail. */
+async function searchFile(
+  person: Person,
+  { search, within }: Request,
+  last: number,
+  room: number,
+): Promise<{ first: number; matches: MessageMatch[] }> {
+  const { key, files, partition } = person;
+  if (key === undefined) return { first: 1, matches: [] };
+  const file = fileAt(files, last);
+  const first = file?.first ?? (files.at(-1)?.last ?? 0) + 1;
+  const newer = [...person.tail.rows.values()].filter(({ position }) => position >= first && position <= last);
+  const tail = new Map(
+    newer.sort((a, b) => a.position - b.position).map((row) => [row.position, isLive(row) ? row.json : ""]),
+  );
+  const isSkipped = file === undefined || file.isLost || (within && (await lacksConversation(person, ...within)(file)));
+  const content = isSkipped === true ? undefined : await partition.services.files.uncached(key, file, ALL_TIME);
+  const stored = file && content ? [{ name: file.name, first, content }] : [];
+  const stretch = { name: key.name, key: key.cipher, first, next: last + 1, files: stored, tail, within, room };
+  const { lines, damaged } = await selectInWorker({ stretches: [stretch], selection: { ...ALL_TIME, search } });
+  if (damaged !== undefined) throw partition.services.files.damage(key, damaged.file, new Error(damaged.cause));
+  const matches = lines
+    .split("\n")
+    .slice(0, -1)
+    .map((line) => {
+      const { person: _, ...match } = JSON.parse(line) as MessageMatch & { person: string };
+      return match;
+    });
+  return { first, matches: matches.sort((a, b) => b.position - a.position).slice(0, room) };
+}

@@ -1,0 +1,88 @@
+import { isLive, messageOf, type Row } from "./row.ts";
+import type { Branch, ConversationInfo, ConversationPatch, Message } from "./schema.ts";
+
+// A conversation's details and its earlier versions are rows with the status `deleted`, which every reader of messages
+// skips (ADR 72). These are the rules for such rows, as pure functions.
+
+export const DETAILS_PREFIX = "cv_";
+
+/** The messages that a new version has replaced together. */
+export interface StoredBranch extends Branch {
+  /** The position of its last message. */
+  readonly last: number;
+  /** The branch that has replaced the message before this one. It cannot be chosen until that one is. */
+  readonly inside?: string | undefined;
+}
+
+export interface Details {
+  readonly title?: string | undefined;
+  readonly pinned?: true | undefined;
+  readonly archived?: true | undefined;
+  readonly data?: Record<string, unknown> | undefined;
+  readonly read?: Pick<Message, "id" | "position" | "time"> | undefined;
+  /** Present in a member's history. It outlasts `group`, so that a post to a closed group is rejected. */
+  readonly membership?: "member" | "former" | undefined;
+  readonly branches?: readonly StoredBranch[] | undefined;
+  readonly stopped?: number | undefined;
+  readonly failed?: number | undefined;
+}
+
+/** A group lists its members in `copyTo`, and a member names the group in `group`, where an erasure finds both. */
+export interface DetailsRecord extends Message {
+  readonly details: Details;
+}
+
+export const isRecord = (message: Message): message is DetailsRecord => "details" in message;
+
+/** Returns the details in a row, or undefined if it is a message. */
+export function recordIn(row: Row | undefined): DetailsRecord | undefined {
+  if (row === undefined || isLive(row) || !row.id.startsWith(DETAILS_PREFIX)) return undefined;
+  const message = messageOf(row);
+  return isRecord(message) ? message : undefined;
+}
+
+const hasValues = (details: Details): boolean => Object.values(details).some((value) => value !== undefined);
+
+/** Returns whether a row with the status `deleted` still has content. */
+export const isKept = (message: Message): boolean =>
+  isRecord(message) ? hasValues(message.details) || (message.copyTo ?? []).length > 0 : message.replaced !== undefined;
+
+export function patchedDetails(old: Details, patch: ConversationPatch): Details {
+  const { title = old.title, pinned = old.pinned, archived = old.archived, data = old.data } = patch;
+  const flag = (isSet: boolean | undefined): true | undefined => (isSet === true ? true : undefined);
+  return { ...old, title: title ?? undefined, pinned: flag(pinned), archived: flag(archived), data: data ?? undefined };
+}
+
+/** Returns what outlasts the messages of a conversation. Only the application ends a membership. */
+export const clearedDetails = ({ membership, stopped }: Details, hasExpired: boolean): Details =>
+  hasExpired ? { membership: membership === "member" ? membership : undefined } : { membership, stopped };
+
+/** Returns the details as readers get them, without `unread`. */
+export function infoOf(name: string, record: DetailsRecord | undefined): ConversationInfo {
+  if (record === undefined) return { name, changed: 0 };
+  const { membership, read, branches = [], ...plain } = record.details;
+  const choosable = branches.filter(({ inside }) => inside === undefined);
+  const fields = {
+    ...plain,
+    read: read?.id,
+    group: membership === "member" ? record.group : undefined,
+    members: record.copyTo,
+    branches: choosable[0] && choosable.map(({ id, after, position, time }) => ({ id, after, position, time })),
+  };
+  const present = Object.entries(fields).filter(([, value]) => value !== undefined);
+  return { name, changed: record.changed, ...Object.fromEntries(present) };
+}
+
+/** Returns the details for an export, with the branches inside other branches, unless they only concern bots. */
+export function exportedDetails(record: DetailsRecord): object[] {
+  const { name, changed, stopped: _, failed: __, ...info } = infoOf(record.conversation, record);
+  const { branches } = record.details;
+  return Object.keys(info).length > 0 || branches ? [{ person: record.person, name, changed, ...info, branches }] : [];
+}
+
+/** Returns an earlier version for an export, with the status that it had. */
+export const exportedVersion = ({ replaced, ...message }: Message): object => ({
+  ...message,
+  status: replaced?.status,
+  branch: replaced?.branch,
+});
