@@ -14,8 +14,7 @@ interface Completion {
 }
 
 const WORD_MS = 40;
-
-const STORY_SENTENCES = 60;
+const STORY_SENTENCES = 30;
 
 function questionOf({ messages }: Completion): string {
   const { content = "" } = messages.at(-1) ?? {};

@@ -7,6 +7,7 @@ import { accountKey, ADMIN_KEY, callerKey, personKey } from "./access/caller.ts"
 import { addMessages, addsMessages, namesIn } from "./messages/batches.ts";
 import { coveringOf } from "./people/link-routes.ts";
 import { checkCampaigns } from "./outgoing/campaign-routes.ts";
+import { AccountSettings } from "./outgoing/account-settings.ts";
 import { json, type Route, route } from "./route.ts";
 
 const ACCOUNT = "/v1/accounts/{name}";
@@ -74,7 +75,7 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     path: ACCOUNT,
     ...CHANGES,
     summary: "Creates or replaces an account, without waiting for its channel",
-    body: schema.AccountRequest,
+    body: AccountSettings,
     response: json(schema.AccountInfo),
     handle: ({ delivery, access, admission, names, body }) =>
       access.audited(

@@ -8,7 +8,7 @@ import { invalidArgument, ConcordError } from "../../common/errors.ts";
 import { LIMITS } from "../history/model/limits.ts";
 import type { FileInfo } from "../history/model/schema.ts";
 import { stepSlice } from "../load/time-slices.ts";
-import { type Content, downloadOf } from "./downloads.ts";
+import { type Content, downloadOf } from "./messages/downloads.ts";
 import { decodeUtf8 } from "./json.ts";
 import type { Observation } from "./observability/events.ts";
 import { problemHeaders, problemOf } from "./problem.ts";

@@ -17,6 +17,7 @@ import {
   TokenRequest,
 } from "../history/model/access-schema.ts";
 import { batchSchemaOf } from "./messages/batches.ts";
+import { AccountSettings } from "./outgoing/account-settings.ts";
 import { Status } from "./observability/status.ts";
 import { Problem } from "./problem.ts";
 import { BYTES, BYTES_TYPE, JSON_TYPE, type Route, statusOf } from "./route.ts";
@@ -83,6 +84,7 @@ const NAMED_SCHEMAS = Object.entries({
   ...delivery,
   ...turns,
   ...campaigns,
+  AccountRequest: AccountSettings,
   Identity,
   NewNote,
   Note,

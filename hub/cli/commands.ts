@@ -73,11 +73,12 @@ export function registerCommands(hub: Command, io: StreamingIo): void {
     .addOption(new Option("--date-order <order>", "order of ambiguous dates").choices(DATE_ORDERS))
     .addOption(option("--time-zone <zone>", "zone of times that have none, such as Europe/Oslo", TEXT))
     .addOption(option("--conversation <name>", "conversation to add the messages to", TEXT))
+    .addOption(switchOption("--branches", "keep ChatGPT's edited questions and regenerated answers as versions"))
     .action(async (person: string, path: string, flags: ClientFlags & ImportOptions) => {
-      const { dateOrder, timeZone, conversation } = flags;
+      const { dateOrder, timeZone, conversation, branches } = flags;
       await using history = await connect(flags);
       const report = await history
-        .import(person, path, { dateOrder, timeZone, conversation, onProgress: progressLine(io) })
+        .import(person, path, { dateOrder, timeZone, conversation, branches, onProgress: progressLine(io) })
         .finally(() => io.progress(""));
       print(io, flags.output, report, () => formatReport(report));
     });

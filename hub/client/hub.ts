@@ -179,9 +179,10 @@ export class Hub extends HistoryMethods {
   /** Returns a page of the messages of many people. Pass its `rest` to the next call, until that is empty. */
   exportMessages(
     people: readonly schema.ExportStart[],
-    options?: CallOptions & Pick<schema.ExportOptions, "partial">,
+    options?: CallOptions & Pick<schema.ExportOptions, "partial"> & { readonly details?: boolean | undefined },
   ): Promise<schema.ExportPage> {
-    return this.#call("POST", "/v1/export", {}, { people, partial: options?.partial }, "read", options);
+    const body = { people, partial: options?.partial, details: options?.details };
+    return this.#call("POST", "/v1/export", {}, body, "read", options);
   }
 
   /** Returns the people whose messages contain all words of `search`. Pass its `cursor` to continue the search. */

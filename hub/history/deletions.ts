@@ -3,7 +3,7 @@ import { deleteMatching } from "./files/removal.ts";
 import { hasContent, type Row } from "./model/row.ts";
 import { channelDenial, checkAttachmentNotOfChannel, isOfChannel } from "./partition/own-messages.ts";
 import { overlaps } from "./parquet/layout.ts";
-import { clearDetails, findDetails, readableDetails } from "./partition/details.ts";
+import { clearDetails, findDetails, readableDetails } from "./partition/conversation/details.ts";
 import { type FileFilter, lacksConversation } from "./partition/reads.ts";
 import type { Runner } from "./partition/runner.ts";
 import { deleteMessage } from "./partition/writes.ts";

@@ -3,7 +3,7 @@ import { Stream } from "../cluster/stream.ts";
 import type { FileTransfers } from "./files/file-transfers.ts";
 import type { Download } from "./model/backend.ts";
 import { missingField, type MissingPerson, requireComplete } from "./model/partial.ts";
-import { isKept } from "./model/details.ts";
+import { isKept } from "./model/conversation/details.ts";
 import { isLive, messageOf } from "./model/row.ts";
 import type { ExportOptions, PersonInfo } from "./model/schema.ts";
 import { personSlice } from "../load/time-slices.ts";
@@ -94,7 +94,8 @@ export function defineExport(
       return { ...withoutInternals(found), ...(view.hasAttributes && found), linked };
     }
     const noted = view.hasNotes === true && historyId !== undefined ? [{ pseudonym, id: historyId }] : [];
-    return { source: { flow: pseudonym, read }, files: files(), describe: info, notes: () => notes.of(noted) };
+    const source = { flow: pseudonym, read, hidden: (isPartial?: boolean) => read(isPartial, true) };
+    return { source, files: files(), describe: info, notes: () => notes.of(noted) };
   }
   return runner.defineUse("export", ({ pseudonym, key, tail }, scope: ExportScope | undefined) => {
     const { covered = [], others = [], hasAttributes = false, hasNotes, partial, missing } = scope ?? {};

@@ -55,6 +55,7 @@ test("the entry points have sources", () => {
     "concord-kv",
     "concord-kv/client",
     "concord-kv/hub",
+    "concord-kv/chat",
     "concord-kv/history",
     "concord-kv/connector",
     "concord-kv/keyv",

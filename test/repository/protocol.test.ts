@@ -8,11 +8,17 @@ import { Release } from "../compat/released/release.ts";
 const CURRENT = readFileSync(new URL("../../hub/cluster/protocol.txt", import.meta.url), "utf8");
 const RELEASES = Release.all().filter((release) => release.has("hub/protocol.txt"));
 
+type Reason = Feature | { readonly isHarmlessBecause: string };
+
+const same = (reason: Reason, additions: string[]) => Object.fromEntries(additions.map((name) => [name, reason]));
+const callOf = (name: string): string => `call "${name}" at the owner of a person`;
+const fieldsOf = (...names: string[]): string[] => names.flatMap((name) => [`message.${name}`, `messageInput.${name}`]);
+
 /**
  * Each addition that a released hub does not know, as the test names it. Its value is the feature that holds it back
  * until all hubs are upgraded, or the reason why an older hub may ignore or reject it.
  */
-const ADDITIONS: Readonly<Record<string, Feature | { readonly isHarmlessBecause: string }>> = {
+const ADDITIONS: Readonly<Record<string, Reason>> = {
   '"follow" args.typing': { isHarmlessBecause: "An older owner sends no typing events, which are only a hint" },
   '"follow" result(item).type = "conversation.typing"': { isHarmlessBecause: "An older hub never asks for it" },
   'call "handOverTurn" at the owner of a partition': "turnHandovers",
@@ -20,6 +26,35 @@ const ADDITIONS: Readonly<Record<string, Feature | { readonly isHarmlessBecause:
   '"readPeople" args.selection.search': "messageSearch",
   'call "addNote" at the owner of a person': "notes",
   '"export" args.hasNotes': { isHarmlessBecause: "An older owner exports no notes, as after any rollback" },
+  ...same(
+    "details",
+    ["getConversation", "updateConversation", "actOnConversation", "membership", "postToGroup"].map(callOf),
+  ),
+  ...same("details", [
+    ...fieldsOf("byMember"),
+    ...["archived", "brief", "pinned"].map((name) => `"conversations" args.${name}`),
+  ]),
+  ...same("versions", fieldsOf("asked", "replaced", "replaces")),
+  ...same("stop", fieldsOf("stopped")),
+  ...same("copied", fieldsOf("copied")),
+  [callOf("searchHistory")]: "historySearch",
+  '"list" args.around': "around",
+  '"takeTurns" args.parallel': "parallel",
+  'call "waitForTurn" at the owner of a partition': "leaseWaits",
+  ...same({ isHarmlessBecause: "No conversation has details or versions while an older hub runs" }, [
+    '"exportPage" args.isHidden',
+    '"readPeople" args.selection.hasHidden',
+    '"follow" args.details',
+  ]),
+  '"follow" result(item).type = "conversation.updated"': { isHarmlessBecause: "An older hub never asks for it" },
+  ...same({ isHarmlessBecause: "The hub that has the request applies it" }, [
+    '"conversations" args.linked',
+    '"conversations" args.partial',
+  ]),
+  '"turnContext" args.documents': { isHarmlessBecause: "An older owner names each document, as without the option" },
+  'call "count reads within --person-rate" at the owner of a partition': {
+    isHarmlessBecause: "A hub counts by itself if the call fails",
+  },
   ...Object.fromEntries(
     ["message", "messageInput", ...["echo", "edit", "message"].map((kind) => `channelEvent(kind=${kind})`)].map(
       (type) => [

@@ -202,6 +202,7 @@ test("every source file is used", () => {
     "hub/history/index.ts",
     "hub/client/index.ts",
     "hub/client/browser.ts",
+    "hub/chat/index.ts",
   ];
   // Tests do not count as users, so that code cannot stay only because it has a test.
   const used = new Set(CODE.filter((path) => !isTest(path)).flatMap((path) => imports(path).map(({ to }) => to)));
@@ -245,6 +246,8 @@ const TOOLS: Readonly<Record<string, string>> = {
   "@types/express": "types of express",
   "@types/negotiator": "types of negotiator",
   "@types/node": "types of Node.js",
+  "@types/react": "types of React, for the assistant example",
+  "@types/react-dom": "types of react-dom",
   "@types/ws": "types of ws",
   "@types/yauzl": "types of yauzl",
   "@vitest/coverage-v8": "measures the coverage of the hub",

@@ -78,6 +78,15 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
       { what: "`files` per message", bound: countText(LIMITS.filesInMessage), beyond: INVALID },
       { what: "People in `copyTo`", bound: countText(LIMITS.copies), beyond: INVALID },
       { what: "`attributes` of a person", bound: bytesText(ATTRIBUTES_BYTES), beyond: TOO_LARGE },
+      { what: "`title` of a conversation", bound: `${LIMITS.titleCharacters} characters`, beyond: INVALID },
+      { what: "`data` of a conversation", bound: bytesText(LIMITS.dataBytes), beyond: TOO_LARGE },
+      {
+        what: "Earlier versions in a conversation",
+        bound: countText(LIMITS.branches),
+        beyond: "Rejected with `CONCORD_CONDITION_FAILED`.",
+      },
+      { what: "Messages that one version replaces", bound: countText(LIMITS.branchMessages), beyond: INVALID },
+      { what: "`unread` of a conversation", bound: countText(LIMITS.unread), beyond: "The count stops." },
       {
         what: "Saved replies",
         bound: `${countText(SAVED_REPLIES_MAX)}, each with ${countText(SAVED_REPLY_CHARACTERS)} characters`,
@@ -266,7 +275,11 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
     title: "Request rates and overload",
     introduction: "[Rate limits](../hub/security.md#rate-limits) apply across all hubs, and to HTTP and gRPC together.",
     limits: [
-      { what: "Requests per minute with the tokens of one person", bound: rateFlag("--person-rate"), beyond: TOO_MANY },
+      {
+        what: "Requests per minute with the tokens of one person",
+        bound: `${rateFlag("--person-rate")} writes, as many queries, and ten times as many reads`,
+        beyond: TOO_MANY,
+      },
       { what: "Requests per minute for one user", bound: rateFlag("--user-rate"), beyond: TOO_MANY },
       { what: "Requests per minute for all callers", bound: rateFlag("--total-rate"), beyond: TOO_MANY },
       {

@@ -2,6 +2,7 @@ import { type ReactNode, StrictMode, useEffect, useState } from "react";
 import { createRoot } from "react-dom/client";
 import { openSession, type Session } from "./session.ts";
 import { Sidebar } from "./sidebar.tsx";
+import { SignIn } from "./sign-in.tsx";
 import { Thread } from "./thread.tsx";
 
 /** The address names the conversation and a message to jump to, as in `#trip/q1`. A new chat gets a random name. */
@@ -33,19 +34,6 @@ function App({ session }: { session: Session }): ReactNode {
     </div>
   );
 }
-
-const SignIn = (): ReactNode => (
-  <main className="sign-in">
-    <h1>Assistant</h1>
-    <p>Enter the same name in another tab or browser, and you get the same chats.</p>
-    <form method="post" action="/sign-in">
-      <label>
-        Your name <input name="name" required maxLength={20} />
-      </label>
-      <button className="primary">Sign in</button>
-    </form>
-  </main>
-);
 
 const root = createRoot(document.querySelector("#root") as Element);
 root.render(<main className="sign-in">Connecting…</main>);

@@ -16,7 +16,7 @@ import {
   missingPerson,
   type MissingPerson,
 } from "../../history/model/partial.ts";
-import type { ExportStart, Message } from "../../history/model/schema.ts";
+import type { ExportPage, ExportStart } from "../../history/model/schema.ts";
 import { formatMissing } from "../format.ts";
 import { Part, SPOOL, STATE, UNKNOWN, type Version } from "./part.ts";
 import { NOTES, PEOPLE, writeTable } from "./tables.ts";
@@ -172,12 +172,20 @@ async function* download(
   missing: Missing,
   report: ExportReport,
   onPage: () => void,
-): AsyncGenerator<Message[]> {
+): AsyncGenerator<ExportPage> {
+  let details: true | undefined = true;
+  const read = (people: ExportStart[]): Promise<ExportPage> =>
+    hub.exportMessages(people, { details }).catch((error: unknown) => {
+      // A hub of release 0.5.0 rejects the option, and has no details.
+      if (details === undefined || !ConcordError.is(error) || error.code !== "CONCORD_INVALID_ARGUMENT") throw error;
+      details = undefined;
+      return read(people);
+    });
   const batches: ExportStart[][] = [];
   for (const names = [...versions.keys()]; names.length > 0;)
     batches.push(names.splice(0, LIMITS.pageItems).map((name) => ({ name })));
   for (let people = batches.pop(); people !== undefined; people = batches.pop()) {
-    const page = await hub.exportMessages(people).catch((error: unknown) => {
+    const page = await read(people).catch((error: unknown) => {
       if (!isUnreadable(error)) throw error;
       return error;
     });
@@ -185,7 +193,7 @@ async function* download(
       report.updatedPeople += people.length - page.rest.length;
       report.messages += page.items.length;
       onPage();
-      yield page.items;
+      yield page;
       if (page.rest.length > 0) batches.push(page.rest);
     }
     // A 0.3.0 hub does not report whose file caused the failure, so bisect the batch, which works with every hub.

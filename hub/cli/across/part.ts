@@ -2,8 +2,9 @@ import { appendFileSync, createReadStream, existsSync, mkdirSync, readdirSync, r
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import { fileLocation, makeDirectory } from "../../../common/objects/file-location.ts";
-import type { Message } from "../../history/model/schema.ts";
-import { MESSAGES, messagesIn, writeTable } from "./tables.ts";
+import { exportedVersion } from "../../history/model/conversation/details.ts";
+import type { ExportPage } from "../../history/model/schema.ts";
+import { MESSAGES, rowsIn, UNDATED, writeTable } from "./tables.ts";
 
 /** The folder of the export's state. Query engines skip folders whose names start with an underscore. */
 export const STATE = "_state";
@@ -21,6 +22,7 @@ export interface Version {
 }
 
 interface Entry extends Version {
+  /** The name of a table without days stands in place of a day. */
   readonly days: Record<string, Tally>;
 }
 
@@ -58,17 +60,21 @@ export class Part {
    */
   async replace(
     versions: ReadonlyMap<string, Version | undefined>,
-    pages: AsyncIterable<Message[]> | [],
+    pages: AsyncIterable<ExportPage> | [],
   ): Promise<void> {
     if (versions.size === 0) return;
     const spool = new Spool(join(this.#folder, SPOOL), this.#heldCharacters);
     const fresh = new Map<string, Entry["days"]>([...versions.keys()].map((name) => [name, {}]));
-    for await (const page of pages)
-      for (const message of page) {
-        const [days = {}, day] = [fresh.get(message.person), message.time.slice(0, 10)];
-        days[day] = [(days[day]?.[0] ?? 0) + 1, Math.max(days[day]?.[1] ?? 0, message.changed)];
-        spool.add(day, JSON.stringify(message));
-      }
+    const add = (day: string, row: { person: string; changed: number }): void => {
+      const days = fresh.get(row.person) ?? {};
+      days[day] = [(days[day]?.[0] ?? 0) + 1, Math.max(days[day]?.[1] ?? 0, row.changed)];
+      spool.add(day, JSON.stringify(row));
+    };
+    for await (const { items, versions: earlier = [], conversations = [] } of pages) {
+      for (const message of items) add(message.time.slice(0, 10), message);
+      for (const message of earlier) add("versions", exportedVersion(message));
+      for (const { person, details } of conversations) add("conversations", { person, ...details });
+    }
     const outdated = new Set<string>();
     for (const [name, days] of fresh) {
       const old = this.people.get(name)?.days ?? {};
@@ -89,13 +95,13 @@ export class Part {
   }
 
   async #rewrite(day: string, replaced: ReadonlySet<string>, spool: Spool): Promise<void> {
-    const path = this.#pathOf(day);
+    const [path, table] = [this.#pathOf(day), UNDATED[day] ?? MESSAGES];
     async function* batches(): AsyncGenerator<readonly string[]> {
-      if (existsSync(path)) yield* messagesIn(path, replaced);
+      if (existsSync(path)) yield* rowsIn(path, table, replaced);
       yield* spool.read(day);
     }
     await makeDirectory(dirname(path));
-    await writeTable(path, MESSAGES, batches());
+    await writeTable(path, table, batches());
   }
 
   async #remove(day: string): Promise<void> {
@@ -122,7 +128,7 @@ export class Part {
   }
 
   #pathOf(day: string): string {
-    return join(this.#folder, "messages", `day=${day}`, `part-${this.#number}.parquet`);
+    return join(this.#folder, day in UNDATED ? day : `messages/day=${day}`, `part-${this.#number}.parquet`);
   }
 }
 

@@ -21,6 +21,21 @@ export const MESSAGES: Table = {
     return Object.assign(message, { message: line, author: authorOf(message) });
   },
 };
+/** The tables that have one file for each part. Like `MESSAGES`, each has a column with the JSON of its row. */
+export const UNDATED: Readonly<Record<string, Table>> = {
+  versions: { ...MESSAGES, types: { branch: "VARCHAR", ...MESSAGES.types } },
+  conversations: {
+    types: {
+      person: "VARCHAR",
+      name: "VARCHAR",
+      title: "VARCHAR",
+      pinned: "BOOLEAN",
+      archived: "BOOLEAN",
+      details: "VARCHAR",
+    },
+    parse: (line) => ({ pinned: false, archived: false, ...(JSON.parse(line) as object), details: line }),
+  },
+};
 export const PEOPLE: Table = {
   types: PEOPLE_TYPES,
   parse: (line) => ({ ...PERSON_DEFAULTS, ...(JSON.parse(line) as object) }),
@@ -95,16 +110,17 @@ async function* groupsOf(batches: AsyncIterable<readonly string[]>): AsyncGenera
   if (group.length > 0) yield group;
 }
 
-/** Yields the JSON of the messages in a file of the export, without those of some people. */
-export async function* messagesIn(path: string, without: ReadonlySet<string>): AsyncGenerator<string[]> {
+/** Yields the JSON of the rows in a file of the export, without those of some people. */
+export async function* rowsIn(path: string, table: Table, without: ReadonlySet<string>): AsyncGenerator<string[]> {
+  const column = "message" in table.types ? "message" : "details";
   const file = await asyncBufferFromFile(path);
   const metadata = await parquetMetadataAsync(file);
   let rowStart = 0;
   for (const { num_rows: count } of metadata.row_groups) {
     const range = { rowStart, rowEnd: (rowStart += Number(count)) };
-    const rows = await parquetReadObjects({ file, metadata, columns: ["message"], ...range });
+    const rows = await parquetReadObjects({ file, metadata, columns: [column], ...range });
     yield rows
-      .map((row) => row["message"] as string)
+      .map((row) => row[column] as string)
       .filter((json) => !without.has((JSON.parse(json) as { person: string }).person));
   }
 }

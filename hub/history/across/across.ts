@@ -3,6 +3,7 @@ import { ignore, mapInParallel, Mutex } from "../../../common/concurrency.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { gathered } from "../../cluster/hubs.ts";
 import type { Querying, SqlFormat } from "../model/backend.ts";
+import { exportedRows } from "../model/conversation/details.ts";
 import { checked, checkedName } from "../model/input.ts";
 import { CallerQueues } from "../../load/caller-queues.ts";
 import { fitted } from "../../load/memory.ts";
@@ -110,14 +111,21 @@ export class Across {
 
   /** Returns a page whose items are JSON texts. */
   async exportPage(given: unknown, caller = "library"): Promise<Omit<ExportPage, "items"> & { items: string[] }> {
-    const { people, partial } = checked("export", ExportRequest, given);
+    const { people, partial, details = false } = checked("export", ExportRequest, given);
     people.forEach(({ name }, at) => checkedName(`export.people[${at}].name`, name));
     this.#people.services.hubs.require("exportOfAll");
     await this.#exporters.enter(caller, 1);
     const missing: MissingPerson[] = [];
-    const { lines, rest } = await this.#gatherer.page(people, missing).finally(() => this.#exporters.leave(caller, 1));
+    const { lines, rest } = await this.#gatherer
+      .page(people, missing, details)
+      .finally(() => this.#exporters.leave(caller, 1));
     if (partial !== true) requireComplete(missing);
-    return { items: lines.split("\n").slice(0, -1), rest: rest as ExportPage["rest"], ...missingField(missing) };
+    const items = lines.split("\n").slice(0, -1);
+    return {
+      ...(details ? exportedRows(items) : { items }),
+      rest: rest as ExportPage["rest"],
+      ...missingField(missing),
+    };
   }
 
   /** Drops the multi-person tables at every hub. Call it after a person has been erased. */

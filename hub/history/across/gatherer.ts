@@ -113,14 +113,15 @@ export class Gatherer {
   }
 
   /** Reads one page of whole messages. */
-  async page(starts: readonly Start[], missing: MissingPerson[]): Promise<Page> {
+  async page(starts: readonly Start[], missing: MissingPerson[], hasHidden = false): Promise<Page> {
+    const selection = { ...ALL_TIME, ...(hasHidden && { hasHidden }) };
     const rest: Start[] = [];
     let lines = "";
     for (const [number, own] of Map.groupBy(starts, (start) => this.#partitionOf(start))) {
       const isFull = lines.length >= LIMITS.pageBytes;
       const page: Page = isFull
         ? { lines: "", rest: own }
-        : await this.#read(number, { number, starts: own, selection: ALL_TIME, isPartial: true });
+        : await this.#read(number, { number, starts: own, selection, isPartial: true });
       lines += page.lines;
       rest.push(...page.rest);
       missing.push(...(page.missing ?? []));

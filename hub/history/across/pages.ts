@@ -1,7 +1,7 @@
 import { mapInParallel } from "../../../common/concurrency.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import { isListed, isUnreadable, leaveOut, missingField, type MissingPerson } from "../model/partial.ts";
-import { isLive } from "../model/row.ts";
+import { isLive, type Row } from "../model/row.ts";
 import { stepSlice } from "../../load/time-slices.ts";
 import { selectInWorker } from "../parquet/encoder.ts";
 import { ERASED, resolveFiles, type StoredFile } from "../parquet/layout.ts";
@@ -90,7 +90,8 @@ export class PageReader {
     return this.#runner.read(pseudonym, (person) =>
       consistently(person, async () => {
         if (person.key === undefined) return [];
-        const tail = new Map([...person.tail.rows].map(([position, row]) => [position, isLive(row) ? row.json : ""]));
+        const jsonOf = (row: Row): string => (isLive(row) || this.#selection.hasHidden === true ? row.json : "");
+        const tail = new Map([...person.tail.rows].map(([position, row]) => [position, jsonOf(row)]));
         const stretch = await this.#stretch(start, person.key, person.files);
         for (const json of tail.values()) this.#bytes += json.length;
         return [{ ...stretch, tail }];

@@ -2,19 +2,19 @@ import { mapInParallel } from "../../../common/concurrency.ts";
 import { invalidArgument } from "../../../common/errors.ts";
 import type { Hubs } from "../../cluster/hubs.ts";
 import type { Acting, ConversationAction, DetailsBackend } from "../model/backend.ts";
-import { type Details, patchedDetails } from "../model/details.ts";
+import { type Details, patchedDetails } from "../model/conversation/details.ts";
 import { checked, checkedName, tooLarge } from "../model/input.ts";
 import { LIMITS } from "../model/limits.ts";
 import { isLive, messageOf } from "../model/row.ts";
 import { type ConversationInfo, ConversationPatch, type MemberList } from "../model/schema.ts";
 import { unknownMessage } from "../model/visibility.ts";
-import { stopAnswers } from "../partition/answers.ts";
-import { commitDetails, describe, findDetails, type Stored } from "../partition/details.ts";
+import { stopAnswers } from "../partition/conversation/answers.ts";
+import { commitDetails, describe, findDetails, type Stored } from "../partition/conversation/details.ts";
 import { checkNoDotSegments, notMember } from "../partition/own-messages.ts";
 import type { Person } from "../partition/person.ts";
 import { findRow } from "../partition/reads.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
-import { choose, regenerate } from "../partition/versions.ts";
+import { choose, regenerate } from "../partition/conversation/versions.ts";
 import { keyForWriting } from "../partition/writes.ts";
 
 interface Request extends Acting {

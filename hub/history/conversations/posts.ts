@@ -4,7 +4,7 @@ import type { FileTransfers } from "../files/file-transfers.ts";
 import type { Acting, Appended, AppendOptions } from "../model/backend.ts";
 import { DEFAULT_CONVERSATION, type MessageInput } from "../model/messages.ts";
 import { isLive, messageOf, withRole } from "../model/row.ts";
-import { findDetails, readableDetails } from "../partition/details.ts";
+import { findDetails, readableDetails } from "../partition/conversation/details.ts";
 import { notMember, permittedInputs } from "../partition/own-messages.ts";
 import type { Person } from "../partition/person.ts";
 import { findRows } from "../partition/reads.ts";

@@ -2,7 +2,7 @@ import { ignore, mapInParallel, Mutex } from "../../../common/concurrency.ts";
 import { within } from "../../../common/timers.ts";
 import { gathered } from "../../cluster/hubs.ts";
 import { isUnreadable } from "../model/partial.ts";
-import { recordIn } from "../model/details.ts";
+import { recordIn } from "../model/conversation/details.ts";
 import { isLive } from "../model/row.ts";
 import { isDamaged } from "../parquet/files.ts";
 import type { Groups } from "../partition/groups.ts";

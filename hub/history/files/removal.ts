@@ -1,10 +1,10 @@
 import type { Flusher } from "./flusher.ts";
 import { ignoreDamage, isDamaged } from "../parquet/files.ts";
 import type { Person } from "../partition/person.ts";
-import { clearDetails, commitDetails, findDetails } from "../partition/details.ts";
-import { withoutBranch } from "../partition/versions.ts";
+import { clearDetails, commitDetails, findDetails } from "../partition/conversation/details.ts";
+import { withoutBranch } from "../partition/conversation/versions.ts";
 import { blockAt, damagedFilesOf, type FileFilter, newestRows, rowAt, summaryOf } from "../partition/reads.ts";
-import { isKept, isRecord } from "../model/details.ts";
+import { isKept, isRecord } from "../model/conversation/details.ts";
 import { hasContent, messageOf, type Row } from "../model/row.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import { commitDeletion } from "../partition/writes.ts";

@@ -13,7 +13,7 @@ import { ignoreDamage } from "../parquet/files.ts";
 import type { AnyFeedItem, JournalListener, RecentEntry } from "../partition/listeners.ts";
 import type { LoadedPeople } from "../partition/loaded-people.ts";
 import { holdForFeed, partitionName, putFeedPosition, startOf } from "../partition/positions.ts";
-import { isRecord } from "../model/details.ts";
+import { isRecord } from "../model/conversation/details.ts";
 import { type Change, contentOf, JOURNAL_PURPOSE, type JournalRecord, pseudonymIn } from "../partition/tail.ts";
 
 const RETRY_MS = 1000;

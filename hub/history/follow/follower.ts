@@ -5,7 +5,7 @@ import type { Notice, PersonListener } from "../partition/listeners.ts";
 import type { Person } from "../partition/person.ts";
 import { blockAt, rowAt } from "../partition/reads.ts";
 import { isLive, isWithin, messageOf, type Row, withRole } from "../model/row.ts";
-import { infoOf, recordIn } from "../model/details.ts";
+import { infoOf, recordIn } from "../model/conversation/details.ts";
 import type { ConversationEvent, HandoverEvent, HistoryEvent, PersonEvent } from "../model/schema.ts";
 import { personSlice } from "../../load/time-slices.ts";
 

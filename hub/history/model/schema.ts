@@ -1,6 +1,6 @@
 import { type Static, type TSchema, Type } from "typebox";
 import { ChannelChange, channelFields, Contact, Failure, Link, OrderItem, Quote } from "./channel-schema.ts";
-import { ConversationEvent, listedDetails } from "./conversation-schema.ts";
+import { ConversationEvent, ExportedConversation, listedDetails } from "./conversation/schema.ts";
 import { eventFields, eventOf, HandoverReason, HELD_BY, MESSAGE_EVENT_TYPES } from "./event-schema.ts";
 import { LIMITS } from "./limits.ts";
 import { searchResultOf } from "./query-schema.ts";
@@ -10,7 +10,7 @@ import { CLOSED, count, MISSING, type MissingPerson, name, optional, PARTIAL, te
 
 export * from "./admin-schema.ts";
 export * from "./channel-schema.ts";
-export * from "./conversation-schema.ts";
+export * from "./conversation/schema.ts";
 export * from "./event-schema.ts";
 export * from "./schema-fields.ts";
 export * from "./query-schema.ts";
@@ -374,11 +374,17 @@ export const ExportStart = Type.Object(
 export type ExportStart = Static<typeof ExportStart>;
 
 export const ExportRequest = Type.Object(
-  { people: Type.Array(ExportStart, { minItems: 1, maxItems: LIMITS.pageItems }), partial: optional(PARTIAL) },
+  {
+    people: Type.Array(ExportStart, { minItems: 1, maxItems: LIMITS.pageItems }),
+    partial: optional(PARTIAL),
+    details: optional(Type.Boolean({ description: "Also returns earlier versions and the details of conversations." })),
+  },
   CLOSED,
 );
 export const ExportPage = Type.Object({
   items: Type.Array(Message),
+  versions: optional(Type.Array(Message, { description: "The earlier versions. Each has `replaced`." })),
+  conversations: optional(Type.Array(ExportedConversation)),
   rest: Type.Array(ExportStart, { description: "The `people` of the next request. It is empty at the end." }),
   missing: optional(MISSING),
 });

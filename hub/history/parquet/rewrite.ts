@@ -1,6 +1,6 @@
 import type { KeyObject } from "node:crypto";
 import { invariant } from "../../../common/assert.ts";
-import { isKept } from "../model/details.ts";
+import { isKept } from "../model/conversation/details.ts";
 import type { Message } from "../model/schema.ts";
 import { isLive, messageOf, type Row } from "../model/row.ts";
 import { encodeFile, type Encoding } from "./encode.ts";

@@ -24,6 +24,8 @@ export interface Selection extends Period {
   readonly fields?: readonly string[] | undefined;
   /** Selects the newest matches of this search instead of messages. See `matches.ts`. */
   readonly search?: string | undefined;
+  /** Also selects the rows with the status `deleted`. Some of them are earlier versions or details. */
+  readonly hasHidden?: boolean | undefined;
 }
 
 /** A person's history from a position on. Without one, it starts at the beginning. */
@@ -117,11 +119,12 @@ export async function linesOf(
   { name, first, tail }: Stretch,
   selection: Selection,
 ): Promise<string> {
-  const { sinceMs, untilMs, fields } = selection;
+  const { sinceMs, untilMs, fields, hasHidden = false } = selection;
   const isCurrent = (position: number): boolean => position >= first && !tail.has(position);
   let lines = "";
   if (!file.hasPayloads) {
-    for (const row of await file.block(number)) if (isLive(row) && isCurrent(row.position)) lines += `${row.json}\n`;
+    for (const row of await file.block(number))
+      if ((hasHidden || isLive(row)) && isCurrent(row.position)) lines += `${row.json}\n`;
     return lines;
   }
   const needsPayload = fields?.some((field) => !TEMPLATE_COLUMNS.includes(field)) ?? true;
@@ -135,7 +138,7 @@ export async function linesOf(
   const start = `{"person":${JSON.stringify(name)}`;
   for (let row = 0; row < group.rows; row += 1) {
     const timeMs = Number(columns["time"]?.[row]);
-    if (timeMs < sinceMs || timeMs >= untilMs || columns["status"]?.[row] === "deleted") continue;
+    if (timeMs < sinceMs || timeMs >= untilMs || (!hasHidden && columns["status"]?.[row] === "deleted")) continue;
     if (!isCurrent(Number(columns["position"]?.[row]))) continue;
     lines += fields?.reduce((json, field) => json + fieldAt(field, row), start) ?? payload?.json(row, columns) ?? "";
     lines += fields === undefined ? "\n" : "}\n";

@@ -6,7 +6,7 @@ import { conversationDenial, unknownFile, unknownMessage } from "../model/visibi
 import { attachmentsOf, isPersonsOwn, isWithin, messageOf, OVERFLOW_TYPE, type Row } from "../model/row.ts";
 import type { FileReference, Message, MessagePatch } from "../model/schema.ts";
 import { personSlice } from "../../load/time-slices.ts";
-import { readableDetails } from "./details.ts";
+import { readableDetails } from "./conversation/details.ts";
 import type { Person } from "./person.ts";
 import { consistently, findRows, newestRows, rowAt, summaryOf } from "./reads.ts";
 

@@ -1,14 +1,14 @@
 import { invalidArgument } from "../../../common/errors.ts";
 import { truncateText } from "../../../common/text/truncate.ts";
 import type { Within } from "../model/backend.ts";
-import type { Details } from "../model/details.ts";
+import type { Details } from "../model/conversation/details.ts";
 import { withoutContent } from "../model/messages.ts";
 import { unknownMessage } from "../model/visibility.ts";
 import { LIMITS } from "../model/limits.ts";
 import { missingField, type MissingPerson } from "../model/partial.ts";
 import { ignoreDamage, isDamaged } from "../parquet/files.ts";
 import type { Tally } from "../parquet/summary.ts";
-import { describe, findAllDetails, readableDetails, type Stored } from "./details.ts";
+import { describe, findAllDetails, readableDetails, type Stored } from "./conversation/details.ts";
 import type { Person } from "./person.ts";
 import { blocksIn, findRow, lacksConversation, newestRows, tallyAll } from "./reads.ts";
 import { isLive, isWithin, jsonWithRole, messageOf, type Row, withRole } from "../model/row.ts";

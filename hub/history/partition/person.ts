@@ -10,7 +10,7 @@ import { applyChange } from "./activity.ts";
 import type { PersonListener } from "./listeners.ts";
 import type { Partition } from "./partition.ts";
 import type { PersonState } from "./people-in-memory.ts";
-import { type Details, isRecord } from "../model/details.ts";
+import { type Details, isRecord } from "../model/conversation/details.ts";
 import type { Row } from "../model/row.ts";
 import { type Change, contentOf, JOURNAL_PURPOSE, type JournalRecord, rowFrom, STOPPED, Tail } from "./tail.ts";
 

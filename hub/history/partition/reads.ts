@@ -1,6 +1,6 @@
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { mapInParallel } from "../../../common/concurrency.ts";
-import { recordIn } from "../model/details.ts";
+import { recordIn } from "../model/conversation/details.ts";
 import { leaveOut, type MissingPerson } from "../model/partial.ts";
 import { lacks } from "../parquet/file-index.ts";
 import type { ParquetFile } from "../parquet/format.ts";

@@ -26,13 +26,13 @@ import {
   placeOf,
   withOfferedChoice,
 } from "./own-messages.ts";
-import { commitStop } from "./answers.ts";
-import { findDetails } from "./details.ts";
+import { commitStop } from "./conversation/answers.ts";
+import { findDetails } from "./conversation/details.ts";
 import type { Person } from "./person.ts";
 import { attachmentsInUse, findRow, findRows } from "./reads.ts";
 import { attachmentsOf, hasContent, isLive, isWithin, markOf, messageOf, type Row, withRole } from "../model/row.ts";
 import type { FileReference, Message, MessagePatch } from "../model/schema.ts";
-import { prepareReplacement } from "./versions.ts";
+import { prepareReplacement } from "./conversation/versions.ts";
 import { personSlice } from "../../load/time-slices.ts";
 
 // Checks a write against the history and commits it. The caller waits for durability.

@@ -7,7 +7,7 @@ import type { ListOptions, Page } from "../model/schema.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import type { Range, StoredFile } from "../parquet/layout.ts";
 import { conversationJson, DEFAULT_LIMIT, isPageFull, unknownCursor } from "../partition/pages.ts";
-import { readableDetails } from "../partition/details.ts";
+import { readableDetails } from "../partition/conversation/details.ts";
 import type { Person } from "../partition/person.ts";
 import { blockAt, blocksIn, consistently, lacksConversation, tallyAll } from "../partition/reads.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";

@@ -9,6 +9,7 @@ export interface Context extends Target {
   readonly files: Files;
   readonly digest: Digest;
   readonly conversation: string | undefined;
+  readonly branches: boolean;
   readonly dateOrder: DateOrder | undefined;
   readonly zone: Zone | undefined;
 }

@@ -5,7 +5,7 @@ import { ByteWriter, type ColumnSource, ParquetWriter } from "hyparquet-writer";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Note } from "../model/access-schema.ts";
 import type { Download } from "../model/backend.ts";
-import { exportedDetails, exportedVersion, isRecord } from "../model/details.ts";
+import { exportedDetails, exportedVersion, isRecord } from "../model/conversation/details.ts";
 import { INCOMPLETE, isListed, missingPerson, type MissingPerson } from "../model/partial.ts";
 import { contentColumns, publicColumns, schemaOf } from "../parquet/columns.ts";
 import type { Message, PersonInfo } from "../model/schema.ts";
@@ -20,9 +20,10 @@ export interface ExportSource {
    * Yields the JSON of the live messages in order, without those that were added after the export began.
    *
    * @param isPartial - an unreadable file fails the iteration only at its end
-   * @param isHidden - yields the earlier versions and the details of conversations that an earlier read has passed over
    */
-  read(isPartial?: boolean, isHidden?: boolean): AsyncIterable<readonly string[]>;
+  read(isPartial?: boolean): AsyncIterable<readonly string[]>;
+  /** Yields the JSON of the earlier versions and the details of conversations that `read` has passed over. */
+  hidden?(isPartial?: boolean): AsyncIterable<readonly string[]>;
 }
 
 /** One history of an archive. */
@@ -101,7 +102,8 @@ async function* allEntries(
     }
     const source = {
       ...history.source,
-      read: (_?: boolean, isHidden?: boolean) => untilFailure(history.source.read(true, isHidden)),
+      read: () => untilFailure(history.source.read(true)),
+      hidden: () => untilFailure(history.source.hidden?.(true) ?? []),
     };
     for await (const { name, content, compress } of untilFailure(entries({ ...history, source })))
       yield { name: folder + name, content: untilFailure(content), compress };
@@ -153,9 +155,9 @@ async function* entries(history: Exported): AsyncGenerator<Entry> {
 async function* hiddenEntries(source: ExportSource): AsyncGenerator<Entry> {
   const conversations: object[] = [];
   async function* versions(): Bytes {
-    for await (const lines of source.read(false, true))
+    for await (const lines of source.hidden?.() ?? [])
       for (const row of lines.map((line) => JSON.parse(line) as Message)) {
-        if (isRecord(row)) conversations.push(...exportedDetails(row));
+        if (isRecord(row)) conversations.push(...exportedDetails(row).map(({ details }) => details));
         else yield* jsonLines([exportedVersion(row)]);
       }
   }

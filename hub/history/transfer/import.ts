@@ -15,6 +15,8 @@ import { Writer } from "./writer.ts";
 export interface ImportOptions {
   /** Puts every message into this conversation. Its name is not encrypted. */
   readonly conversation?: string | undefined;
+  /** Also imports ChatGPT's edited questions and regenerated answers, as earlier versions. */
+  readonly branches?: boolean | undefined;
   /** The order of day, month and year in a WhatsApp export whose dates are ambiguous. */
   readonly dateOrder?: DateOrder | undefined;
   /** The time zone of times that have none, such as `Europe/Oslo`. The default is UTC for chat exports. */
@@ -40,7 +42,7 @@ export async function importFile(
   path: string,
   options: ImportOptions = {},
 ): Promise<ImportReport> {
-  const { conversation, dateOrder, timeZone, onProgress } = options;
+  const { conversation, branches = false, dateOrder, timeZone, onProgress } = options;
   const tally = new Tally(onProgress);
   const { counts } = tally;
   try {
@@ -56,7 +58,16 @@ export async function importFile(
     for (const document of source.documents) {
       // An earlier document may have had this one as an attachment.
       if (!tally.isUnused(document)) continue;
-      const context = { backend, person, files: source.filesOf(document), digest, conversation, dateOrder, zone };
+      const context = {
+        backend,
+        person,
+        files: source.filesOf(document),
+        digest,
+        conversation,
+        branches,
+        dateOrder,
+        zone,
+      };
       const isAlone = source.documents.length === 1;
       const found = await detect(document, context.files).catch((error: unknown) => {
         if (isAlone || !ConcordError.is(error)) throw error;

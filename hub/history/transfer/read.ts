@@ -48,6 +48,8 @@ async function* concord(file: SourceFile, context: Context): AsyncGenerator<Item
   // The Parquet file has the same messages, and an import changes no settings of a person.
   const ignored = ["messages.parquet", "person.json"].map((name) => context.files.beside(name));
   for (const used of [index, ...ignored]) if (used) yield { used };
+  for (const used of ["versions.jsonl", "conversations.jsonl"].flatMap((name) => context.files.beside(name) ?? []))
+    yield* [{ used }, { note: "Earlier versions and the details of conversations were not imported." }];
   if (context.files.isArchive && context.files.beside("linked.jsonl") !== undefined)
     yield { note: "Linked histories were not imported. Pack each folder in linked/ as a ZIP file, and import that." };
   for await (const [line] of index ? readLines(index) : []) {
@@ -71,7 +73,8 @@ async function* concord(file: SourceFile, context: Context): AsyncGenerator<Item
     yield skip(`attachment ${textOf(id) ?? ""}`, "no message refers to it, so it was not imported", 0);
 }
 
-async function* chatgpt(file: SourceFile, { digest, files }: Context): AsyncGenerator<Item> {
+async function* chatgpt(file: SourceFile, context: Context): AsyncGenerator<Item> {
+  const { digest, files, branches } = context;
   const names = new Map<string, string>();
   for (const index of ["library_files.json", "conversation_asset_file_names.json"].flatMap(
     (name) => files.beside(name) ?? [],
@@ -88,8 +91,17 @@ async function* chatgpt(file: SourceFile, { digest, files }: Context): AsyncGene
     }
   }
   const isWrapped = (await readHead(file)).trimStart().startsWith("{");
-  for await (const { path, value } of readJson(file, [isWrapped ? "$.conversations.*" : "$.*"]))
-    yield* readChatGpt(value, `conversation ${Number(path.at(-1)) + 1}`, digest, names);
+  for await (const { path, value } of readJson(file, [isWrapped ? "$.conversations.*" : "$.*"])) {
+    const isStored = new Map<string, boolean>();
+    for (const item of readChatGpt(value, `conversation ${Number(path.at(-1)) + 1}`, digest, names, branches)) {
+      const id = "message" in item ? item.versionOf : undefined;
+      if (id !== undefined && !isStored.has(id)) isStored.set(id, (await findStored(context, id)) !== undefined);
+      // A branch can only be written before the message that replaces it.
+      yield isStored.get(id ?? "") === true
+        ? { note: "Messages that were imported earlier got no further versions." }
+        : item;
+    }
+  }
 }
 
 /** Yields each message with these fields of its chat, which may come after the messages. */

@@ -20,6 +20,8 @@ export class Writer {
   readonly #written = new Map<string | undefined, number>();
   #window: { draft: Draft; rank: number; bytes: number }[] = [];
   #bytes = 0;
+  /** The message that a rejected draft was to replace. The next draft of its conversation does that instead. */
+  #unreplaced: Draft["message"] | undefined;
 
   constructor(target: Target, tally: Tally, findFile: Files["attachment"]) {
     this.#target = target;
@@ -27,7 +29,11 @@ export class Writer {
     this.#uploader = new Uploader(target, tally, findFile);
   }
 
-  async add(draft: Draft): Promise<void> {
+  async add(given: Draft): Promise<void> {
+    const { conversation, replaces } = this.#unreplaced ?? {};
+    const inherits = replaces !== undefined && conversation === given.message.conversation;
+    const draft = inherits ? { ...given, message: { ...given.message, replaces } } : given;
+    this.#unreplaced = undefined;
     let json: string;
     try {
       // Checking here saves a request for each bad message. Files with a path are not uploaded yet.
@@ -37,6 +43,7 @@ export class Writer {
     } catch (error) {
       if (!isBadInput(error)) throw error;
       this.#tally.problem(draft.where, error.message, 1);
+      this.#unreplaced = draft.message;
       return;
     }
     // The copy has no undefined fields, and does not keep the text that it was cut from in memory.
@@ -61,7 +68,9 @@ export class Writer {
       batch.push(await this.#uploader.attach(draft));
       batchBytes += bytes;
       const next = window[index + 1];
-      if (next && batch.length < LIMITS.batchMessages && batchBytes + next.bytes <= BATCH_BYTES) continue;
+      // Only the first message of a batch can replace another.
+      const joins = next !== undefined && next.draft.message.replaces === undefined;
+      if (joins && batch.length < LIMITS.batchMessages && batchBytes + next.bytes <= BATCH_BYTES) continue;
       await this.#append(batch);
       [batch, batchBytes] = [[], 0];
       await this.#uploader.removeLoose();

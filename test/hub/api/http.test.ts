@@ -93,6 +93,13 @@ test("the OpenAPI document is valid, and every route responds as documented", as
   await call("get", { id: "missing" });
   await call("get", { id: "m" });
   await call("download", { id: file.id });
+  await call("forwardFile", { person: "other" }, { json: { from: "described", id: file.id } });
+  await call("append", {}, { json: { id: "q", conversation: "described", role: "user", text: "a" } });
+  await call("append", {}, { json: { id: "q2", conversation: "described", role: "user", text: "b", replaces: "q" } });
+  await call("updateConversation", {}, { json: { title: "A", pinned: true, data: { a: 1 }, members: ["other"] } });
+  for (const id of ["chooseVersion", "markRead", "regenerate"]) await call(id, {}, { json: { message: "q" } });
+  await call("stop");
+  await call("search", {}, {}, "?search=a");
   await call("putAccount", {}, { json: { type: "sandbox" } });
   await call("checkAccount");
   await call("putEndpoint", {}, { json: { url: `${hub.url}/nowhere`, types: ["message.deleted"] } });
@@ -109,13 +116,13 @@ test("the OpenAPI document is valid, and every route responds as documented", as
   await call("handOver", bot, { json: { lease } });
   await call("updateMe", {}, { json: { displayName: "Root" } });
   for (const id of ["extend", "confirm"]) await call(id, bot, { json: { leases: [lease] } });
-  await call("fail", bot, { json: { lease } });
+  for (const id of ["fail", "wait"]) await call(id, bot, { json: { lease } });
   await call("updatePerson", {}, { json: { handledBy: "human" } });
   await call("retry");
   await call("addNote", {}, { json: { id: "n", text: "a" } });
   await call("link", {}, { json: { person: "sandbox:ann" } });
   await call("sqlAll", {}, { json: { sql: "select count(*) as n from people", since: "2020-01-01" } });
-  await call("exportMessages", {}, { json: { people: [{ name: "described" }] } });
+  await call("exportMessages", {}, { json: { people: [{ name: "described" }], details: true } });
   await call("searchMessages", {}, {}, "?search=a&limit=1");
   await call("putSavedReply", {}, { json: { text: "Thanks" } });
   for (const id of ["listSavedReplies", "deleteSavedReply"]) await call(id);
@@ -260,7 +267,7 @@ describe("limits and errors", () => {
   test("a rate limit says when to retry", async () => {
     const { token } = (await (await hub.fetch("POST", "/v1/people/eager/tokens")).json()) as { token: string };
     const list = () => fetch(`${hub.url}/v1/people/eager/messages?token=${token}`);
-    const limited = (await Promise.all(many(10, list))).find(({ ok }) => !ok)!;
+    const limited = (await Promise.all(many(30, list))).find(({ ok }) => !ok)!;
     expect(await limited.json()).toMatchObject({ status: 429, code: "CONCORD_TOO_MANY_REQUESTS", retryable: true });
     expect(Number(limited.headers.get("retry-after"))).toBeGreaterThan(1);
   });

@@ -188,7 +188,7 @@ describe("a token that is limited to conversations", () => {
       if (permission !== "public" && (await hub.call(token, line)).status !== 403) admitted.push(id);
     }
     expect(admitted.sort().join(" ")).toBe(
-      "append conversations delete deleteConversation deleteFile download follow get list me update upload",
+      "append conversations delete deleteConversation deleteFile download follow forwardFile get getConversation list markRead me search stop update upload",
     );
   });
 

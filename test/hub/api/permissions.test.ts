@@ -6,8 +6,22 @@ import { type Fields, type TestHub, startTestHub } from "../../support/hub/hub.t
  * This is separate from the route table, so that a new or changed route fails until its permission is reviewed here.
  */
 const REQUIRED: Record<string, string[]> = {
-  read: ["list", "get", "conversations", "follow", "sql", "download", "export", "createToken", "getPerson"],
-  write: ["append", "update", "upload", "importSalt", "updatePerson"],
+  read: [
+    "list",
+    "get",
+    "conversations",
+    "follow",
+    "sql",
+    "download",
+    "export",
+    "createToken",
+    "getPerson",
+    "getConversation",
+    "listMembers",
+    "search",
+  ],
+  write: ["append", "update", "upload", "importSalt", "updatePerson", "markRead", "stop", "forwardFile"],
+  manage: ["updateConversation", "regenerate", "chooseVersion"],
   delete: ["delete", "deleteConversation", "deleteFile", "erase"],
   readAll: ["followAll", "sqlAll", "exportMessages"],
   link: ["link", "unlink"],
@@ -33,7 +47,7 @@ const REQUIRED: Record<string, string[]> = {
     "deleteEndpoint",
     "retry",
   ],
-  endpoint: ["next", "extend", "confirm", "fail", "handOver", "reply", "context"],
+  endpoint: ["next", "extend", "confirm", "fail", "handOver", "reply", "context", "wait"],
   anyToken: ["me"],
   nothing: ["livez", "readyz", "health", "writez", "ready", "metrics", "openapi", "signIn", "signOut"],
   verifyToken: ["verifyHook"],
@@ -41,6 +55,7 @@ const REQUIRED: Record<string, string[]> = {
 /** Each of these requirements is met by any of several permissions. */
 const MET_BY: Record<string, string[]> = {
   link: ["writeAll"],
+  manage: ["write"],
   list: ["admin", "readAll"],
   seeBots: ["admin", "agent"],
   readNotes: ["agent", "staffReader"],
@@ -98,6 +113,7 @@ beforeAll(async () => {
     callers[verb] = { token: await hub.user(verb, `${verb} hub/person/ann`), has: [verb] };
   }
   await issueAnnsTokens();
+  await hub.call(hub.token, "PATCH /v1/people/ann/conversations/x", { members: ["bob"] });
   await hub.call(hub.token, "POST /v1/messages", { account: "sandbox", to: "x", id: "x", text: "x", campaign: "x" });
   for (const name of ["an", "anna", "ann/", "ann ", "Ann", "../admin", "../account/sandbox"])
     callers[`${name}'s all`] = { token: await hub.personToken(name, { verbs: ALL }), has: [] };
@@ -141,7 +157,7 @@ test.each(ROUTES.filter(({ id }) => id !== "verifyHook").map((route) => [route.i
         required === "anyToken" ||
         (required === "usersToken" && !name.includes("'s")) ||
         ((MET_BY[required] ?? [required]).some((each) => has.includes(each)) &&
-          !(["createToken", "updatePerson"].includes(id) && name.includes("'s")));
+          !((["createToken", "updatePerson"].includes(id) || required === "manage") && name.includes("'s")));
       expect([name, await outcome(token)]).toEqual([name, may ? "admitted" : `403 ${DENIED}`]);
       // An erasure revokes the person's tokens.
       if (id === "erase" && may) await issueAnnsTokens();

@@ -59,7 +59,7 @@ test("a provider's token grants access to the history in its subject, read-only 
 test("a provider's token needs its signature, the audience, a subject and a current lifetime", async () => {
   const good = { sub: "ann", aud: "people" };
   const now = Math.floor(Date.now() / 1000);
-  const violations = [{ aud: "other" }, { aud: undefined }, { sub: undefined }, { sub: 7 }, { verbs: "read" }];
+  const violations = [{ aud: "other" }, { aud: undefined }, { sub: undefined }, { sub: 7 }, { verbs: 7 }];
   const times = [{ exp: undefined }, { exp: now - 60 }, { nbf: now + 3600 }];
   for (const violation of [...violations, ...times])
     expect([violation, await read(await provider.sign({ ...good, ...violation }))]).toEqual([violation, INVALID]);
@@ -133,8 +133,11 @@ test("each caller has its own rate, which rejected requests of others do not use
     for (const token of [`${ann}x`, `${app.slice(0, -4)}zzzz`, bob])
       expect(await read(token, "ann", at)).not.toBe(TOO_MANY);
   const statuses = [];
-  for (const token of [ann, annAgain, ann, annAgain, at.token, app, app, app, app])
-    statuses.push(await read(token, "ann", at));
+  for (const token of [ann, annAgain, ann, annAgain]) {
+    const { status, code } = await at.call(token, "GET /v1/people/ann/search?search=a");
+    statuses.push(code ?? status);
+  }
+  for (const token of [at.token, app, app, app, app]) statuses.push(await read(token, "ann", at));
   expect(statuses).toEqual([200, 200, TOO_MANY, TOO_MANY, TOO_MANY, 200, 200, 200, TOO_MANY]);
   expect(await read(bob, "bob", at)).toBe(200);
   const { status, json, headers } = await at.call(bob, "GET /v1/people/bob/messages");

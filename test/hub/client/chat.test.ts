@@ -191,3 +191,13 @@ test("a chat works without typing at a hub that rejects the request for it", asy
   chat.subscribe(() => undefined);
   await is(chat, "connected");
 });
+
+test("a message that is written after an outage does not overtake those that have failed during it", async () => {
+  const chat = await open("ida", { timeoutMs: 500 });
+  await server.restartApi(async () => {
+    for (const text of ["one", "two"]) expect(await chat.send(text)).toMatchObject({ status: "unsent" });
+  });
+  await chat.send("three");
+  await shows(chat, "complete one", "complete two", "complete three");
+  expect(await storedTexts("ida")).toEqual(["one", "two", "three"]);
+});

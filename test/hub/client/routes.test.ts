@@ -53,6 +53,16 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
       { items: [note] },
     ]);
     await client.deleteNote(person, note.id);
+    expect(await client.forwardFile(name, { from: person, id: file.id })).toMatchObject({ name: "plan.txt" });
+    await client.updateConversation(person, "trip", { title: "Oslo", members: [name] });
+    expect(await client.listMembers(person, "trip")).toEqual({ items: [{ person: name }] });
+    expect((await client.search(person, { search: "hello" })).items).toMatchObject([{ id }]);
+    const question = await client.append(person, { conversation: "trip", role: "user", text: "Hi", replaces: id });
+    await client.regenerate(person, "trip", question.id);
+    await client.stop(person, "trip");
+    await client.chooseVersion(person, "trip", id);
+    await client.markRead(person, "trip", id);
+    expect(await client.getConversation(person, "trip")).toMatchObject({ title: "Oslo", read: id, unread: 0 });
     await client.deleteFile(person, file.id);
     await client.delete(person, id);
     await client.deleteConversation(person, "trip");
@@ -102,6 +112,7 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     expect((await client.context(name, { lease })).items.at(-1)).toEqual({ role: "user", text: "Hi" });
     expect(await client.reply(name, { lease, text: "Hello" })).toMatchObject({ text: "Hello", address: name });
     expect(await client.confirm(name, { leases: [lease] })).toEqual({ lost: [] });
+    expect(await client.wait(name, { lease })).toEqual({ lost: [lease] });
     expect([await client.listFailed(name), await client.retry(name)]).toEqual([{ items: [] }, { retried: 0 }]);
     await client.deleteEndpoint(name);
 

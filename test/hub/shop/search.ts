@@ -1,5 +1,6 @@
 import { Prng } from "../../support/prng.ts";
 import { AGENT_EVENTS } from "./agent-events.ts";
+import { CHAT_EVENTS, checkChats } from "./chat-events.ts";
 import { CUSTOMER_EVENTS } from "./customer-events.ts";
 import { DATA_EVENTS } from "./data-events.ts";
 import { OPERATIONS_EVENTS, repair, setFull } from "./operations-events.ts";
@@ -13,7 +14,14 @@ import { VISITOR_EVENTS } from "./visitor-events.ts";
 import { CHANNELS, HUMANS, Violation } from "./world.ts";
 
 const SHOP_EVENTS: Events = { ...CUSTOMER_EVENTS, ...SENDING_EVENTS, ...DATA_EVENTS, ...OPERATIONS_EVENTS };
-const EVENTS: Events = { ...SHOP_EVENTS, ...STAFF_EVENTS, ...AGENT_EVENTS, ...NOTE_EVENTS, ...VISITOR_EVENTS };
+const EVENTS: Events = {
+  ...SHOP_EVENTS,
+  ...STAFF_EVENTS,
+  ...AGENT_EVENTS,
+  ...NOTE_EVENTS,
+  ...VISITOR_EVENTS,
+  ...CHAT_EVENTS,
+};
 const STEPS = 36;
 const STAFF_STEPS = 12;
 const STAFF_CHANCE = 0.35;
@@ -21,12 +29,14 @@ const NOTE_STEPS = 6;
 const NOTE_CHANCE = 0.5;
 const VISITOR_STEPS = 3;
 const VISITOR_CHANCE = 0.4;
+const CHAT_STEPS = 30;
+const CHAT_CHANCE = 0.5;
 /** Channels give their events whole seconds, so this keeps the steps in order. */
 const STEP_MS = 10_000;
 const KILL_CHANCE = 0.04;
 /** A kill interrupts these events, whose requests are safe to repeat. */
 const KILLABLE =
-  /^(write|opt|change|recycle|late|send$|send a|schedule|campaign|cancel|pause|resume|erase|delete|link|flush|hand|take|done$)/;
+  /^(write|opt|change|recycle|late|send$|send a|schedule|campaign|cancel|pause|resume|erase|delete|link|flush|hand|take|done$|chat)/;
 
 export interface Result {
   readonly violation?: { readonly rule: string; readonly message: string };
@@ -110,6 +120,9 @@ export function stepsOf(seed: number): Step[] {
     steps.splice(random.below(steps.length + 1), 0, stepFrom(notes));
   for (let left = random.chance(VISITOR_CHANCE) ? VISITOR_STEPS : 0; left > 0; left -= 1)
     steps.splice(random.below(steps.length + 1), 0, stepFrom(Object.keys(VISITOR_EVENTS)));
+  const chats = ticketsOf(Object.keys(CHAT_EVENTS));
+  for (let left = random.chance(CHAT_CHANCE) ? CHAT_STEPS : 0; left > 0; left -= 1)
+    steps.splice(random.below(steps.length + 1), 0, stepFrom(chats));
   return steps;
 }
 
@@ -158,10 +171,12 @@ export async function play(given: readonly Step[], deployment: Deployment, waitM
       if (isKilled) promises.forget();
       await promises.check();
       await checkNotes(shop);
+      await checkChats(shop);
     }
     result.story.push("Every trouble ends.");
     await recover(shop);
     await checkNotes(shop);
+    await checkChats(shop);
     return result;
   } catch (error) {
     const { message, stack } = error as Error;

@@ -164,11 +164,14 @@ export class Staff {
 
 /** Returns whether a person must count as waiting, or undefined if the hub may decide. The newest message is first. */
 function mustWait(messages: readonly Message[], { by, doneAt, askedAt }: Hold): boolean | undefined {
-  const question = messages.find(({ direction, role }) => direction === "in" || (!direction && role === "user"));
+  const question = messages.find(
+    ({ direction, role, group, copied }) => direction === "in" || (!direction && role === "user" && !group && !copied),
+  );
   const position = question?.position ?? 0;
   const replies = messages.filter(
-    ({ direction, role, campaign, sendAt, text, conversation }) =>
+    ({ direction, role, campaign, sendAt, text, conversation, stopped }) =>
       (direction === "out" || role === "assistant") &&
+      stopped !== true &&
       (campaign ?? sendAt) === undefined &&
       !text?.startsWith(FALLBACK) &&
       text !== GREETING &&

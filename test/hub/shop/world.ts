@@ -18,6 +18,7 @@ export const PROMISES = {
   delivery: "Every accepted message is sent or reported",
   isolation: "One person's trouble stops nobody else",
   staff: "The staff, and nobody else, is told of every handover and sees who waits",
+  chat: "Every reader sees the chosen version, a stopped answer stays stopped, and only members reach a group",
 } as const;
 
 /** A broken promise. Two violations with the same `rule` count as one fault when a run is shrunk. */
@@ -99,6 +100,31 @@ export interface Hold {
   readonly told: string[];
 }
 
+/** A message with the assistant, and the versions of the next one. */
+export interface Version {
+  readonly id: string;
+  /** An answer has one. A question's text is its id. */
+  text?: string;
+  readonly children: Version[];
+  chosen?: string | undefined;
+}
+
+export interface ChatUser {
+  root: Version;
+  title?: string | undefined;
+  /** The time of the oldest message or title. */
+  sinceMs: number;
+  /** The texts that the group has copied to the user. */
+  readonly copies: string[];
+}
+
+export interface Chats {
+  readonly users: Partial<Record<Human, ChatUser>>;
+  members: Human[];
+  /** When the group was first opened. */
+  sinceMs: number;
+}
+
 /** The part of the world that a restore takes back. */
 export interface Facts {
   readonly phones: Record<Human, { number: string; userId: string | undefined }>;
@@ -111,6 +137,7 @@ export interface Facts {
   links: [string, string][];
   /** The intact content of each damaged file, by the name of its history. */
   readonly damaged: Map<string, { readonly path: string; readonly content: Uint8Array }>;
+  readonly chats: Chats;
   readonly tokens: { readonly token: string; readonly human: Human; readonly person: string }[];
 }
 
@@ -124,6 +151,7 @@ export class World {
     holds: {},
     links: [],
     damaged: new Map(),
+    chats: { users: {}, members: [], sinceMs: Infinity },
     tokens: [],
   };
   /** The number of the current step. */

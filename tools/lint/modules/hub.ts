@@ -278,6 +278,7 @@ export const HUB: readonly Module[] = [
       "hub/cluster/",
       ...history("model/"),
       ...delivery("*"),
+      "hub/connectors/index.ts",
       "node/api/gateway/json.ts",
       ...["cors", "exchange", "own-page", "problem"].map((name) => `node/api/http/${name}.ts`),
       ...["file-sink", "line", "log", "stdout-sink"].map((name) => `node/audit/${name}.ts`),

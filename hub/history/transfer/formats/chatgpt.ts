@@ -23,12 +23,14 @@ const ANNOTATION = /( ?)(\ue200[^\ue200\ue201]*(?:\ue201|$)|【\d+(?::\d+)?†[^
  * Reads one entry of ChatGPT's conversations.json. It is a tree, of which the user sees one path.
  *
  * @param names - the names of attachments by their ids
+ * @param hasBranches - also reads the other branches, each before the message of the path that replaces it
  */
 export function* readChatGpt(
   entry: unknown,
   where: string,
   digest: Digest,
   names: ReadonlyMap<string, string>,
+  hasBranches = false,
 ): Generator<Item, void, undefined> {
   const { mapping, title, current_node: current, create_time: created, conversation_id: key, id } = fieldsOf(entry);
   if (!isFields(mapping)) return yield skip(where, 'the conversation has no "mapping" with its messages');
@@ -42,13 +44,12 @@ export function* readChatGpt(
   for (; name !== undefined && !path.has(name); name = textOf(nodes.get(name)?.["parent"])) {
     path.set(name, nodes.get(name) ?? {});
   }
-  const others = [...nodes].filter(([other, { message }]) => !path.has(other) && isFields(message)).length;
-  if (others > 0) yield skip(where, "edited questions and regenerated answers are not on the visible path", others);
 
   const conversation = `chatgpt-${digest(key ?? id ?? [created, [...path.keys()].at(-1)])}`;
   let time = readTime(created) ?? [...path.values()].map(createdAt).findLast((each) => each !== undefined);
-  for (const [node, { message }] of [...path].reverse()) {
-    if (message === null || message === undefined) continue;
+  function* read(node: string): Generator<Item, void, undefined> {
+    const { message } = nodes.get(node) ?? {};
+    if (message === null || message === undefined) return;
     const at = `${where}, message ${node}`;
     const { author, content, metadata, recipient, create_time: written } = fieldsOf(message);
     const { is_visually_hidden_from_conversation: hidden, model_slug: model, attachments } = fieldsOf(metadata);
@@ -60,10 +61,8 @@ export function* readChatGpt(
     if (
       hidden === true ||
       (text === "" && assets.size + objects.length + listOf(attachments).length + Object.keys(rest).length === 0)
-    ) {
-      yield skip(at, hidden === true ? "ChatGPT hides this message" : "the message is empty");
-      continue;
-    }
+    )
+      return yield skip(at, hidden === true ? "ChatGPT hides this message" : "the message is empty");
     time = readTime(written) ?? time;
     if (time === undefined) yield NO_TIME_NOTE;
     else if (readTime(written) === undefined)
@@ -85,6 +84,51 @@ export function* readChatGpt(
       }),
     };
   }
+
+  const visible = [...path.keys()].reverse().map((node) => [node, [...read(node)]] as const);
+  const unread = new Map([...nodes].filter(([node]) => !path.has(node)));
+  const items = hasBranches ? withBranches(visible, unread, read) : visible.flatMap(([, each]) => each);
+  const others = [...unread.values()].filter(({ message }) => isFields(message)).length;
+  if (others > 0) yield skip(where, "edited questions and regenerated answers are not on the visible path", others);
+  yield* items;
+}
+
+/**
+ * Puts the branches of a tree in the order in which a user could have written them, so that the visible path is the one
+ * that remains. It removes the nodes that it reads from `unread`.
+ */
+function withBranches(
+  visible: readonly (readonly [node: string, items: readonly Item[]])[],
+  unread: Map<string, Fields>,
+  read: (node: string) => Iterable<Item>,
+): Item[] {
+  const byTime = [...unread].sort(([, a], [, b]) => (createdAt(b) ?? 0) - (createdAt(a) ?? 0));
+  const children = Map.groupBy(byTime, ([, { parent }]) => textOf(parent));
+  const result: Item[] = [];
+  /** The ids of the messages that are visible after the items so far. */
+  const shown: string[] = [];
+  const add = (items: Iterable<Item>, start: number, versionOf?: string): number => {
+    let depth = start;
+    for (const item of items)
+      if ("message" in item) {
+        const [replaces] = shown.splice(depth++, Infinity, item.message.id);
+        result.push({ ...item, versionOf, message: { ...item.message, ...(replaces !== undefined && { replaces }) } });
+      } else result.push(item);
+    return depth;
+  };
+  const stack: [node: string, depth: number][] = [];
+  const push = (parent: string, depth: number): void =>
+    children.get(parent)?.forEach(([child]) => stack.push([child, depth]));
+  let length = 0;
+  for (const [node, items] of visible) {
+    const next = items.find((item) => "message" in item)?.message.id;
+    // A branch that no visible message replaces would itself stay visible.
+    for (let top = next && stack.pop(); top; top = stack.pop())
+      if (unread.delete(top[0])) push(top[0], add(read(top[0]), top[1], next));
+    length = add(items, length);
+    push(node, length);
+  }
+  return result;
 }
 
 /** Collects a message's uploads, pictures, recordings, video frames and the charts of its code, by their ids. */

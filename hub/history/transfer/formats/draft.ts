@@ -14,6 +14,8 @@ export interface Draft {
   readonly isIdGiven?: boolean;
   /** Version 0.2.0 read this message too, and gave it the same id. */
   readonly isFormer?: boolean;
+  /** The message is on a branch, which is left out if the visible message with this id is already stored. */
+  readonly versionOf?: string | undefined;
   /** Sorts the messages of a file that may be out of order. Without it, a message follows the one before. */
   readonly rank?: number | undefined;
 }

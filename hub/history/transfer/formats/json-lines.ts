@@ -32,8 +32,10 @@ const TIMES = [
   "date",
 ];
 const STORED = ["person", "position", "changed", "edited", "group"];
-/** In a log, `choice` can mean anything, so it stays among the unknown fields. */
-const IMPORTED = Object.keys(NewMessage.properties).filter((name) => name !== "choice");
+/** In a log, these two names can mean anything, so they stay among the unknown fields. */
+const IMPORTED = Object.keys(NewMessage.properties).filter((name) => name !== "choice" && name !== "replaces");
+/** These fields of a stored message have a meaning only in its own history. */
+const LOCAL = ["replaces", "asked", "stopped", "byMember", "copied"];
 const KNOWN = new Map([...IMPORTED, ...STORED].map((name) => [normalize(name), name]));
 
 /** Returns the fields of a line, or the reason why it has none. */
@@ -188,9 +190,10 @@ export class JsonLinesReader {
     for (const [name, value] of Object.entries({ edited, group, copyTo })) {
       if (value !== undefined) yield { note: `The field "${name}" was not imported.` };
     }
-    for (const name of Object.keys(extra)) yield { note: `The field ${JSON.stringify(name)} was kept in "content".` };
     // A message from a history stays as it was stored.
     const isStored = typeof position === "number" && changed !== undefined;
+    for (const name of isStored ? LOCAL : []) Reflect.deleteProperty(extra, name);
+    for (const name of Object.keys(extra)) yield { note: `The field ${JSON.stringify(name)} was kept in "content".` };
     // Other programs name the writer in a field of their own, such as `author` or `type`.
     const isSaid = (fields["role"] ?? fields["sender"]) !== undefined || Object.keys(extra).length > 0;
     const lacksText = !isStored && fields["text"] === undefined && isSaid;

@@ -2,8 +2,8 @@ import type { IncomingMessage } from "node:http";
 import { basename } from "node:path";
 import { create as contentDisposition } from "content-disposition";
 import { parse as parseRange } from "range-parser";
-import type { Attached } from "../history/model/backend.ts";
-import type { FileInfo } from "../history/model/schema.ts";
+import type { Attached } from "../../history/model/backend.ts";
+import type { FileInfo } from "../../history/model/schema.ts";
 
 // Decides which part of a file an HTTP request gets (RFC 9110, sections 13 and 14).
 

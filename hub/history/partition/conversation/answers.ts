@@ -1,10 +1,10 @@
-import { ConcordError } from "../../../common/errors.ts";
-import { isTurnReply } from "../model/author.ts";
-import type { Details } from "../model/details.ts";
-import { isShared, messageOf, type Row } from "../model/row.ts";
+import { ConcordError } from "../../../../common/errors.ts";
+import { isTurnReply } from "../../model/author.ts";
+import type { Details } from "../../model/conversation/details.ts";
+import { isShared, messageOf, type Row } from "../../model/row.ts";
 import { commitDetails, findDetails, type Stored } from "./details.ts";
-import type { Person } from "./person.ts";
-import { newestRows, rowAt } from "./reads.ts";
+import type { Person } from "../person.ts";
+import { newestRows, rowAt } from "../reads.ts";
 
 // Records that an answer was stopped or has failed, so that bots and pages learn of it after any restart (ADR 73).
 

@@ -1,5 +1,5 @@
-import { isoTime } from "../../../common/text/iso-time.ts";
-import type { PersonKey } from "../keys/keys.ts";
+import { isoTime } from "../../../../common/text/iso-time.ts";
+import type { PersonKey } from "../../keys/keys.ts";
 import {
   clearedDetails,
   type Details,
@@ -8,13 +8,13 @@ import {
   infoOf,
   isKept,
   recordIn,
-} from "../model/details.ts";
-import { LIMITS } from "../model/limits.ts";
-import { isPersonsOwn, messageOf, type Row } from "../model/row.ts";
-import type { ConversationInfo, Message } from "../model/schema.ts";
-import { ignoreDamage } from "../parquet/files.ts";
-import type { Person } from "./person.ts";
-import { findRows, newestRows } from "./reads.ts";
+} from "../../model/conversation/details.ts";
+import { LIMITS } from "../../model/limits.ts";
+import { isPersonsOwn, messageOf, type Row } from "../../model/row.ts";
+import type { ConversationInfo, Message } from "../../model/schema.ts";
+import { ignoreDamage } from "../../parquet/files.ts";
+import type { Person } from "../person.ts";
+import { findRows, newestRows } from "../reads.ts";
 
 // Reads and writes the row that has a conversation's details.
 

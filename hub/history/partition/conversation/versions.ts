@@ -1,14 +1,14 @@
-import { ConcordError, invalidArgument } from "../../../common/errors.ts";
-import { personSlice } from "../../load/time-slices.ts";
-import type { StoredBranch } from "../model/details.ts";
-import { LIMITS } from "../model/limits.ts";
-import { hasContent, isLive, isShared, messageOf, type Row } from "../model/row.ts";
-import type { Message } from "../model/schema.ts";
-import { unknownMessage } from "../model/visibility.ts";
+import { ConcordError, invalidArgument } from "../../../../common/errors.ts";
+import { personSlice } from "../../../load/time-slices.ts";
+import type { StoredBranch } from "../../model/conversation/details.ts";
+import { LIMITS } from "../../model/limits.ts";
+import { hasContent, isLive, isShared, messageOf, type Row } from "../../model/row.ts";
+import type { Message } from "../../model/schema.ts";
+import { unknownMessage } from "../../model/visibility.ts";
 import { commitStop } from "./answers.ts";
 import { commitDetails, findDetails, type Stored } from "./details.ts";
-import type { Person } from "./person.ts";
-import { blocksIn, findRow, newestRows } from "./reads.ts";
+import type { Person } from "../person.ts";
+import { blocksIn, findRow, newestRows } from "../reads.ts";
 
 // Keeps the earlier versions of a conversation. Only the chosen branch is live, so no reader has to follow a tree
 // (ADR 72). The details list a branch before its first message is hidden and until its last one is back, so a request

@@ -1,8 +1,8 @@
 import { type Static, Type } from "typebox";
-import { eventFields, eventOf } from "./event-schema.ts";
-import { LIMITS } from "./limits.ts";
-import { MessageMatch, MessageSearch } from "./query-schema.ts";
-import { CLOSED, count, name, optional, text } from "./schema-fields.ts";
+import { eventFields, eventOf } from "../event-schema.ts";
+import { LIMITS } from "../limits.ts";
+import { MessageMatch, MessageSearch } from "../query-schema.ts";
+import { CLOSED, count, name, optional, text } from "../schema-fields.ts";
 
 // The JSON schemas of a conversation's details, and of the requests that change them.
 
@@ -32,6 +32,7 @@ export const Branch = Type.Object({
   after: count("It is another version of the first message after this position."),
   position: count("The position of its first message."),
   time: text("When its first message was written, in UTC."),
+  inside: optional(name("Only in an export: the branch that has the message before this one.")),
 });
 export type Branch = Static<typeof Branch>;
 
@@ -45,6 +46,9 @@ export const ConversationInfo = Type.Object({
   failed: optional(count("A bot has given up on the messages up to this change.")),
 });
 export type ConversationInfo = Static<typeof ConversationInfo>;
+
+export const ExportedConversation = Type.Object({ person: name("Its owner."), details: ConversationInfo });
+export type ExportedConversation = Static<typeof ExportedConversation>;
 
 export const ConversationPatch = Type.Object(
   {

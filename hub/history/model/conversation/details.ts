@@ -1,5 +1,12 @@
-import { isLive, messageOf, type Row } from "./row.ts";
-import type { Branch, ConversationInfo, ConversationPatch, Message } from "./schema.ts";
+import { isLive, messageOf, type Row } from "../row.ts";
+import type {
+  Branch,
+  ConversationInfo,
+  ConversationPatch,
+  ExportedConversation,
+  ExportPage,
+  Message,
+} from "../schema.ts";
 
 // A conversation's details and its earlier versions are rows with the status `deleted`, which every reader of messages
 // skips (ADR 72). These are the rules for such rows, as pure functions.
@@ -7,7 +14,7 @@ import type { Branch, ConversationInfo, ConversationPatch, Message } from "./sch
 export const DETAILS_PREFIX = "cv_";
 
 /** The messages that a new version has replaced together. */
-export interface StoredBranch extends Branch {
+export interface StoredBranch extends Omit<Branch, "inside"> {
   /** The position of its last message. */
   readonly last: number;
   /** The branch that has replaced the message before this one. It cannot be chosen until that one is. */
@@ -74,15 +81,28 @@ export function infoOf(name: string, record: DetailsRecord | undefined): Convers
 }
 
 /** Returns the details for an export, with the branches inside other branches, unless they only concern bots. */
-export function exportedDetails(record: DetailsRecord): object[] {
+export function exportedDetails(record: DetailsRecord): ExportedConversation[] {
   const { name, changed, stopped: _, failed: __, ...info } = infoOf(record.conversation, record);
-  const { branches } = record.details;
-  return Object.keys(info).length > 0 || branches ? [{ person: record.person, name, changed, ...info, branches }] : [];
+  const branches = record.details.branches?.map(({ last: _last, ...branch }) => branch as Branch);
+  const details = { name, changed, ...info, ...(branches && { branches }) };
+  return Object.keys(details).length > 2 ? [{ person: record.person, details }] : [];
+}
+
+/** Sorts the JSON of rows into live messages, which stay JSON, earlier versions and details. */
+export function exportedRows(lines: readonly string[]): Omit<ExportPage, "items" | "rest"> & { items: string[] } {
+  const page = { items: [] as string[], versions: [] as Message[], conversations: [] as ExportedConversation[] };
+  for (const line of lines) {
+    const row = line.includes('"status":"deleted"') ? (JSON.parse(line) as Message) : undefined;
+    if (row?.status !== "deleted") page.items.push(line);
+    else if (isRecord(row)) page.conversations.push(...exportedDetails(row));
+    else if (row.replaced !== undefined) page.versions.push(row);
+  }
+  return page;
 }
 
 /** Returns an earlier version for an export, with the status that it had. */
-export const exportedVersion = ({ replaced, ...message }: Message): object => ({
+export const exportedVersion = ({ replaced, ...message }: Message): Message & { branch: string | undefined } => ({
   ...message,
-  status: replaced?.status,
+  status: replaced?.status ?? message.status,
   branch: replaced?.branch,
 });

@@ -1,0 +1,55 @@
+import { join } from "node:path";
+import type { Page } from "playwright-core";
+import { onTestFinished } from "vitest";
+import { buildPage } from "../../../examples/assistant/build.ts";
+import { startScriptedModel } from "../../../examples/scripted-model.ts";
+import { Child } from "../../support/child.ts";
+import { temporaryFolder } from "../../support/folder.ts";
+import { freePort } from "../../support/free-port.ts";
+import { startTestHub } from "../../support/hub/hub.ts";
+import { proxyOf } from "../../support/hub/servers.ts";
+import type { Profile } from "./tabs.ts";
+
+const ROOT = join(import.meta.dirname, "../../..");
+
+/** Starts the assistant example until the test ends. Its pages reach the hub through `proxy`. */
+export async function startAssistant(entry?: string) {
+  const [PAGE_DIR, port] = [temporaryFolder(), await freePort()];
+  const url = `http://127.0.0.1:${port}`;
+  const hub = await startTestHub({ allowOrigins: [url] });
+  onTestFinished(() => hub.close());
+  const proxy = await proxyOf(hub);
+  await hub.call(hub.token, "PUT /v1/endpoints/assistant", { pull: true });
+  const env = { ...process.env, HUB_TOKEN: hub.token, MODEL_URL: await startScriptedModel(), MODEL: "scripted" };
+  const run = (file: string, more: object): Child => {
+    const child = Child.node([`examples/assistant/${file}`], { cwd: ROOT, env: { ...env, ...more } });
+    onTestFinished(async () => void (await child.stop()));
+    return child;
+  };
+  const startBot = () => run("bot.ts", { HUB_URL: hub.url });
+  const [bot, server] = [startBot(), run("server.ts", { HUB_URL: proxy.url, PORT: String(port), PAGE_DIR })];
+  await buildPage(PAGE_DIR, entry);
+  await server.printed(/Assistant: /);
+
+  /** Opens a tab, and signs in if a name is given. */
+  async function tab(profile: Profile, name?: string, hash = ""): Promise<Page> {
+    const page = await profile.context.newPage();
+    await page.addInitScript("window.confirm = () => true; window.prompt = () => '<b>Trip</b> to Oslo'");
+    if (name !== undefined) {
+      await page.goto(url);
+      await page.getByLabel("Your name").fill(name);
+      await page.getByRole("button", { name: "Sign in" }).click();
+      await page.getByLabel("Message", { exact: true }).waitFor();
+    }
+    await page.goto(`${url}/${hash}`);
+    return page;
+  }
+  return { hub, proxy, bot, startBot, tab };
+}
+
+export const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
+
+export async function say(page: Page, text: string): Promise<void> {
+  await page.getByLabel("Message", { exact: true }).fill(text);
+  await page.getByLabel("Message", { exact: true }).press("Enter");
+}

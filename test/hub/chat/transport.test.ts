@@ -1,0 +1,110 @@
+import { Chat } from "@ai-sdk/react";
+import type { UIMessage } from "ai";
+import { expect, onTestFinished, test } from "vitest";
+import { HubChatTransport, type HubMessageMetadata, withSteps } from "../../../hub/chat/index.ts";
+import type { Turn } from "../../../hub/client/index.ts";
+import { gate, Shop } from "../bots/shop.ts";
+import { CONNECTS } from "../client/clients.ts";
+
+type Message = UIMessage<HubMessageMetadata>;
+
+/** Opens the AI SDK's own chat, which `useChat` wraps. */
+async function pageOf({ server }: Shop, { isAttached = true, verbs = ["read", "post", "manage"] } = {}) {
+  const hub = await CONNECTS.fetch({ url: server.url, token: await server.personToken("ann", { verbs }) });
+  const transport = new HubChatTransport(hub, "trip");
+  const chat = new Chat<Message>({ transport });
+  const setMessages = (update: (current: Message[]) => Message[]) => void (chat.messages = update(chat.messages));
+  const detach = isAttached ? transport.attach({ setMessages, resumeStream: chat.resumeStream }) : () => undefined;
+  onTestFinished(detach);
+  const lines = () =>
+    chat.messages.map(({ parts }) =>
+      parts.flatMap((part) => ("text" in part ? [part.text] : part.type === "step-start" ? [] : [part.type])).join("|"),
+    );
+  const shows = (status: string, ...texts: string[]) =>
+    expect.poll(() => [chat.status, ...lines()]).toEqual([status, ...texts]);
+  return { chat, transport, detach, shows };
+}
+
+async function* parts(...all: (object | Promise<unknown>)[]): AsyncGenerator<object> {
+  for (const each of all)
+    if (each instanceof Promise) await each;
+    else yield each;
+}
+const word = (text: string) => ({ type: "text-delta", text });
+const FINISH = { type: "finish", finishReason: "stop" };
+const untilAborted = ({ signal }: Turn) => new Promise((resolve) => signal.addEventListener("abort", resolve));
+
+test.for([
+  [{}, "Let me see.\n\nAt noon"],
+  [{ reasoning: true, tools: ["clock"] }, "Hm|Let me see.|tool-clock|At noon"],
+] as const)("a page gets the steps that the bot shows: %j", async ([options, expected]) => {
+  const shop = await Shop.open();
+  const calls = ["clock", "secret"].flatMap((name) => [
+    { type: "tool-call", toolCallId: name, toolName: name, input: {} },
+    { type: "tool-result", toolCallId: name, output: "12:00" },
+  ]);
+  const steps = [
+    { type: "reasoning-delta", text: "Hm" },
+    word("Let me see."),
+    ...calls,
+    { type: "finish-step" },
+    { type: "start-step" },
+  ];
+  await shop.bot((turn) => turn.reply(withSteps(parts(...steps, word("At noon"), FINISH), options)));
+  const { chat, shows } = await pageOf(shop, { isAttached: false });
+  await chat.sendMessage({ text: "When?" });
+  await shows("ready", "When?", expected);
+  await (await pageOf(shop)).shows("ready", "When?", expected);
+  expect(JSON.stringify(await shop.history("ann"))).not.toContain("secret");
+});
+
+test("leaving a page stops nothing, and another page resumes the answer and stops it", async () => {
+  const shop = await Shop.open();
+  const more = gate();
+  const { turns } = await shop.bot((turn) =>
+    turn.reply(parts(word("Once"), more.promise, word(" upon"), untilAborted(turn))),
+  );
+  const first = await pageOf(shop);
+  void first.chat.sendMessage({ text: "A story" });
+  await first.shows("streaming", "A story", "Once");
+  void first.chat.stop();
+  first.detach();
+
+  const second = await pageOf(shop);
+  await second.shows("streaming", "A story", "Once");
+  more.resolve(undefined);
+  await second.shows("streaming", "A story", "Once upon");
+  await second.chat.stop();
+  await expect.poll(() => turns[0]!.signal.aborted).toBe(true);
+  await expect.poll(() => second.chat.lastMessage?.metadata?.stopped).toBe(true);
+  await second.shows("ready", "A story", "Once upon");
+});
+
+test("a bot's failure is an error on every page, and regenerating tries again", async () => {
+  const shop = await Shop.open();
+  let isBroken = true;
+  await shop.bot((turn) => (isBroken ? Promise.reject(new Error("The key is sk-123")) : turn.reply("Hello")), {
+    attempts: 1,
+  });
+  const { chat, shows } = await pageOf(shop);
+  await chat.sendMessage({ text: "Hi" });
+  await shows("error", "Hi");
+  expect(chat.error?.message).toBe("The assistant could not answer. Try again");
+  await (await pageOf(shop)).shows("error", "Hi");
+  isBroken = false;
+  await chat.regenerate();
+  await shows("ready", "Hi", "Hello");
+});
+
+test("a rejected edit is an error, and keeps the conversation", async () => {
+  const shop = await Shop.open();
+  await shop.bot((turn) => turn.reply("Hello"));
+  const { chat, shows } = await pageOf(shop, { verbs: ["read", "post"] });
+  await chat.sendMessage({ text: "Hi" });
+  await shows("ready", "Hi", "Hello");
+  await chat.regenerate();
+  await shows("error", "Hi", "Hello");
+  await chat.sendMessage({ text: "Hey", messageId: chat.messages[0]!.id });
+  await shows("error", "Hi", "Hello", "Hey");
+  expect(chat.error?.message).toContain("manage");
+});
