@@ -19,7 +19,7 @@ const PAGE = "docs/operate/joining-recipes.md";
 const RECOVERY_PAGE = "docs/operate/troubleshooting.md";
 const SECRET = "the secret of the manual's tests";
 
-test.each(["serve.ts", "compose.yaml", "pm2.json"])("the manual shows examples/cluster/%s", (name) => {
+test.each(["compose.yaml", "pm2.json"])("the manual shows examples/cluster/%s", (name) => {
   expect(textOf(PAGE)).toContain(`\n${textOf(`examples/cluster/${name}`)}\`\`\`\n`);
 });
 

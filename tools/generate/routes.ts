@@ -14,9 +14,6 @@ const GROUPS: Readonly<Record<string, RegExp>> = {
   Operations: /^/,
 };
 
-/** The page describes these query parameters once. */
-const PAGING = ["limit", "cursor"];
-
 /** Lists every route, by group. */
 export function hubRoutes(): string {
   const groupOf = ({ path }: Route): string | undefined =>
@@ -28,17 +25,7 @@ export function hubRoutes(): string {
 }
 
 function routeItem(route: Route): string {
-  const { id, method, path, permission, summary, query, body } = route;
+  const { id, method, path, permission, summary } = route;
   const status = statusOf(route) === 200 || permission === "public" ? "" : `, ${statusOf(route)}`;
-  const names = (label: string, schema: unknown): string => {
-    const fields = Object.keys((schema as { readonly properties?: object } | undefined)?.properties ?? {}).filter(
-      (name) => !PAGING.includes(name) || schema === body,
-    );
-    return fields.length === 0 ? "" : `${label}: ${fields.map(code).join(", ")}.`;
-  };
-  return item([
-    `${code(`${method} ${path}`)} (${code(id)}, ${permission}${status}): ${sentence(summary)}`,
-    names("Query", query),
-    names("Body", body),
-  ]);
+  return item([`${code(`${method} ${path}`)} (${code(id)}, ${permission}${status}): ${sentence(summary)}`]);
 }

@@ -22,8 +22,9 @@ import { openSession, type Session } from "./session.ts";
 import { SignIn } from "./sign-in.tsx";
 
 function threadListOf({ hub, person }: Session): RemoteThreadListAdapter {
-  const update = async (name: string, patch: ConversationPatch): Promise<void> =>
-    void (await hub.updateConversation(person, name, patch));
+  const update = async (name: string, patch: ConversationPatch): Promise<void> => {
+    await hub.updateConversation(person, name, patch);
+  };
   const threadOf = ({ name, title, archived }: Omit<ConversationInfo, "changed">) =>
     ({ remoteId: name, title, status: archived === true ? "archived" : "regular" }) as const;
   return {
@@ -91,11 +92,11 @@ const App = ({ session }: { session: Session }): ReactNode => (
     <div className="app">
       <nav aria-label="Chats">
         <ThreadList.New>New chat</ThreadList.New>
-        <ThreadList.Items components={{ ThreadListItem: ListItem }} />
+        <ThreadList.Items>{() => <ListItem />}</ThreadList.Items>
       </nav>
       <main className="thread">
         <Thread.Viewport role="log">
-          <Thread.Messages components={{ Message: Bubble }} />
+          <Thread.Messages>{() => <Bubble />}</Thread.Messages>
         </Thread.Viewport>
         <Composer.Root>
           <Composer.Input aria-label="Message" />

@@ -32,7 +32,7 @@ export async function repairActivity(person: Person): Promise<void> {
       const activity: Activity =
         first === 1
           ? { messages: 0, receivedMs: old.receivedMs }
-          : { ...old, stale: undefined, waiting: undefined, asked: undefined, answered: undefined };
+          : { ...old, stale: undefined, waiting: undefined, asked: undefined, answered: undefined, active: undefined };
       for await (const { rows } of blocksIn(person, { first, last: person.tail.changed }, skips))
         for (const message of rows.filter(isLive).map(messageOf))
           if (first === 1) addMessage(activity, message, key);
@@ -41,6 +41,9 @@ export async function repairActivity(person: Person): Promise<void> {
             activity.lastMs = Math.max(activity.lastMs ?? stamp.timeMs, stamp.timeMs);
             addToRecent(activity, message, stamp, key);
           }
+      // The replay started without `active`, before which a question would have looked imported.
+      const { position = Infinity, timeMs = 0 } = old.active ?? {};
+      if (position < first && timeMs > (activity.active?.timeMs ?? -Infinity)) activity.active = old.active;
       // Messages that cannot be read may be from any time, and a query over that time must report them.
       if (unread.size > 0)
         Object.assign(activity, { firstMs: -Number.MAX_SAFE_INTEGER, lastMs: Number.MAX_SAFE_INTEGER });

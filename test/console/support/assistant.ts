@@ -23,7 +23,7 @@ export async function startAssistant(entry?: string) {
   const env = { ...process.env, HUB_TOKEN: hub.token, MODEL_URL: await startScriptedModel(), MODEL: "scripted" };
   const run = (file: string, more: object): Child => {
     const child = Child.node([`examples/assistant/${file}`], { cwd: ROOT, env: { ...env, ...more } });
-    onTestFinished(async () => void (await child.stop()));
+    onTestFinished(() => child[Symbol.asyncDispose]());
     return child;
   };
   const startBot = () => run("bot.ts", { HUB_URL: hub.url });

@@ -166,3 +166,14 @@ test("a conversation's versions and details are limited", async () => {
   await expect(say(engine, "a", { replaces: `a${LIMITS.branches}` })).rejects.toThrow("which is the limit");
   await act(engine, "choose", "a0");
 });
+
+test("a person waits again if a late answer is interrupted", async () => {
+  await using rig = await TestHistory.open();
+  const { engine } = rig;
+  await engine.append("ann", [{ text: "Welcome" }]);
+  for (const id of ["q1", "a1", "q2"]) await say(engine, id);
+  skipTime(600_000);
+  await say(engine, "a2", { status: "open" });
+  await engine.update("ann", "a2", { status: "interrupted" });
+  expect((await engine.people()).items).toMatchObject([{ waitingSince: expect.any(String) as string }]);
+});

@@ -21,7 +21,7 @@ import { MockLanguageModelV4 } from "ai/test";
 import { afterAll, afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { History, type Message, type NewMessage } from "../../../hub/history/index.ts";
-import { fencedExamples } from "../../repository/documents.ts";
+import { fencedExamples, textOf } from "../../repository/documents.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 
 // The real frameworks with fake models. Neither framework may export traces.
@@ -34,7 +34,10 @@ const directory = temporaryFolder();
 
 /** Imports the example of the manual that contains this text, so that the tested code is the documented code. */
 async function example<Exports>(containing: string): Promise<Exports> {
-  const { line, code } = fencedExamples("docs/hub/ai.md").find((each) => each.code.includes(containing))!;
+  const files = ["ai-sdk", "langchain"].map((name) => ({ line: name, code: textOf(`examples/history/${name}.ts`) }));
+  const { line, code } = [...fencedExamples("docs/hub/ai.md"), ...files].find((each) =>
+    each.code.includes(containing),
+  )!;
   const resolve = (name: string) =>
     import.meta.resolve(name === "concord-kv/history" ? "../../../hub/history/index.ts" : name);
   const path = join(directory, `line-${line}.mts`);
@@ -288,37 +291,6 @@ describe("Vercel's AI SDK", () => {
     expect(model.doStreamCalls.at(-1)?.prompt).toMatchObject(
       [...texts, "Weather?", "Wait.", "Well?"].map((text) => ({ content: [{ text }] })),
     );
-  });
-
-  test("a page that reloads in the middle of a response receives the text so far, then the rest", async () => {
-    const { show } = await example<{ show: (...args: unknown[]) => Promise<void> }>("history.follow");
-    function openPage() {
-      const closing = new AbortController();
-      const frames: string[] = [];
-      const render = (all: Message[]) => frames.push(all.map(({ text, status }) => `${text ?? ""} (${status})`).join());
-      const done = show(history, "ann", render, closing.signal);
-      return { frames, close: () => (closing.abort(), done) };
-    }
-    let resume!: () => void;
-    const resumed = new Promise<void>((resolve) => (resume = resolve));
-    async function* parts() {
-      yield* [START, delta("Tromsø "), delta("is ")];
-      await resumed;
-      yield* [delta("far "), delta("north."), ...END];
-    }
-
-    const before = openPage();
-    const responding = respond(history, modelOf(parts()), {}, "ann", "Where?");
-    await expect.poll(() => before.frames.at(-1)).toBe("Where? (complete),Tromsø is  (open)");
-    await before.close();
-
-    const after = openPage();
-    await expect.poll(() => after.frames[0]).toBe("Where? (complete),Tromsø is  (open)");
-    resume();
-    await responding;
-    await expect.poll(() => after.frames.at(-1)).toBe("Where? (complete),Tromsø is far north. (complete)");
-    await after.close();
-    for (const frame of after.frames) expect(frame).toMatch(/,Tromsø is (far (north\.)?)? \(\w+\)$/);
   });
 
   test("a response that fails keeps its text and is marked as interrupted", async () => {

@@ -1,7 +1,7 @@
 import { symlinkSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { expect, test } from "vitest";
-import { fencedBlocks } from "../../repository/documents.ts";
+import { fencedBlocks, textOf } from "../../repository/documents.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { IS_DEEP } from "../../support/depth.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
@@ -44,14 +44,11 @@ test.runIf(IS_DEEP && hasPython())("DuckDB and PyArrow read and decrypt files as
 
   const bin = temporaryFolder();
   symlinkSync(EXECUTABLE, join(bin, "concord"));
-  const lines = await python.python(
-    ["-c", fencedBlocks("docs/reference/hub-files.md", "python")[0]!.code, dataDir, "ann"],
-    {
-      PATH: [bin, process.env["PATH"]].join(delimiter),
-      CONCORD_ENDPOINTS: hub.storeUrl,
-      CONCORD_TOKEN_FILE: join(dataDir, "store/root-token"),
-    },
-  );
+  const lines = await python.python(["-c", textOf("examples/history/decrypt.py"), dataDir, "ann"], {
+    PATH: [bin, process.env["PATH"]].join(delimiter),
+    CONCORD_ENDPOINTS: hub.storeUrl,
+    CONCORD_TOKEN_FILE: join(dataDir, "store/root-token"),
+  });
   const decrypted = lines.map((line) => JSON.parse(line) as { status: string; position: number });
   const first = await engine.list("ann", { limit: 1000 });
   const listed = [...first.items, ...(await engine.list("ann", { cursor: first.cursor })).items];

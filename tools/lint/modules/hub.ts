@@ -160,7 +160,7 @@ const DELIVERY: readonly Module[] = [
   {
     folder: "hub/delivery/queue/",
     purpose: "Durable tasks, their order, retries and send rates.",
-    imports: DELIVERY_BASE,
+    imports: [...DELIVERY_BASE, ...delivery("turn-limits.ts")],
     packages: [ANY],
   },
   {
