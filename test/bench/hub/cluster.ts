@@ -142,7 +142,7 @@ const meanResidentMb = (servers: readonly { readonly pid: number }[]): number =>
   sum(servers.map(({ pid }) => residentBytesOf(pid))) / servers.length / MB;
 
 /** Resolves when all hubs have their share of the partitions. */
-async function addHubs(deployment: Deployment, count: number): Promise<void> {
+export async function addHubs(deployment: Deployment, count: number): Promise<void> {
   for (let added = 0; added < count; added++) await deployment.addHub();
   for (;;) {
     await delay(100);

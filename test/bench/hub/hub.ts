@@ -18,6 +18,7 @@ import { type Direction, PROCESSOR_TIME, QUEUE, RATE, SETUPS, traffic } from "./
 import { clusterFollowers, growth, HUB_TIME, hubs, inactive } from "./cluster.ts";
 import type { Job } from "./library.ts";
 import { missingForQueue } from "./peers.ts";
+import { fillConversations, listAndSearch, stopTimes } from "./assistant.ts";
 import { scheduled } from "./scheduled.ts";
 import { fillForSearch, searchMessages } from "./message-search.ts";
 import { followers, post } from "./server.ts";
@@ -202,6 +203,22 @@ const SECTIONS: Record<string, Section> = {
         inDirectory((path) => fillForSearch(path, people).then(() => searchMessages(path, people))),
       ),
     checks: (few, many) => [["ten times the people", many["another one (ms)"], 10, few["another one (ms)"]]],
+  },
+  conversations: {
+    measure: () =>
+      columns(options.quick ? [20, 200] : [200, 2000], format, (count) =>
+        inDirectory((path) => fillConversations(path, count).then(() => listAndSearch(path))),
+      ),
+    checks: (few, many) => [["ten times the conversations", many["first list (ms)"], 20, few["first list (ms)"]]],
+  },
+  stop: {
+    measure: () =>
+      columns(
+        [1, 3],
+        (count) => (count === 1 ? "1 hub" : `${count} hubs`),
+        (count) => inDirectory((path) => stopTimes(path, count, options.quick ? 3 : 20)),
+      ),
+    checks: () => [],
   },
   followers: {
     measure: () =>
