@@ -12,7 +12,7 @@ await hub.receive(
     const handOver = () => turn.handOver().then(() => "A colleague has been told, and will reply here.");
     // The plainest requests do not depend on the model, because a small one may never call its tool.
     if (/\b(human|real person)\b/i.test(turn.text)) return turn.reply(await handOver());
-    const messages = await turn.modelMessages({ limit: 20 });
+    const messages = await turn.modelMessages({ limit: 20, alternate: true });
     const callHuman = tool({
       description: "Hands the chat to a human. Call it when the customer asks for a human, a person or an agent",
       inputSchema: jsonSchema({ type: "object", properties: {} }),

@@ -28,14 +28,17 @@ def hub(route: str, **body) -> dict:
 
 
 def answer(lease: str) -> None:
-    messages = [{"role": m["role"], "content": m["text"]} for m in hub("context", lease=lease, limit=20)["items"]]
+    items = hub("context", lease=lease, limit=20, alternate=True)["items"]
+    messages = [{"role": item["role"], "content": item["text"]} for item in items]
     request = {"model": os.environ["MODEL"], "messages": messages}
     completion = post(os.environ["MODEL_URL"] + "/chat/completions", os.environ.get("MODEL_KEY", ""), request)
     choice = completion["choices"][0]
-    if choice.get("finish_reason") in ("length", "content_filter"):
+    if choice.get("finish_reason") in ("length", "content_filter", "sensitive", "network_error"):
         hub("fail", lease=lease, problem=f"The answer ended with {choice['finish_reason']}", final=True)
         return
-    hub("reply", lease=lease, text=choice["message"]["content"], format="markdown")
+    # Some servers put the model's reasoning before its answer.
+    text = choice["message"]["content"].rpartition("</think>")[2].strip()
+    hub("reply", lease=lease, text=text, format="markdown")
     hub("confirm", leases=[lease])
 
 

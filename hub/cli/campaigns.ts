@@ -82,5 +82,9 @@ function formatCampaigns(campaigns: readonly CampaignInfo[]): string {
       .map(([reason, count]) => `${reason}: ${count}`)
       .join(", "),
   }));
-  return formatTable(["name", "state", "accounts", "created", "accepted", "sent", "failed", "reasons"], rows);
+  const pauses = campaigns.flatMap(({ name, pausedBecause }) =>
+    pausedBecause === undefined ? [] : `${oneLine(`"${name}" has paused itself: ${pausedBecause}`)}\n`,
+  );
+  const columns = ["name", "state", "accounts", "created", "accepted", "sent", "failed", "reasons"];
+  return formatTable(columns, rows) + pauses.join("");
 }

@@ -20,6 +20,7 @@ interface SendFlags extends ListFlags, TemplateFlags {
   readonly csv?: string;
   readonly at?: string;
   readonly campaign?: string;
+  readonly autoPause?: boolean;
   readonly transactional?: boolean;
   readonly file?: readonly string[];
   readonly person?: string;
@@ -75,6 +76,7 @@ export function registerMessages(hub: Command, io: StreamingIo, setStatus: (stat
     .addOption(repeatable("--button <text>", "the value for the template's next link or code button", TEXT))
     .addOption(option("--at <time>", "when to send, with a time zone, such as 2027-03-01T09:00:00+01:00", TEXT))
     .addOption(option("--campaign <name>", "add the message to a campaign", TEXT))
+    .addOption(switchOption("--auto-pause", "pause the campaign after an error that concerns all recipients"))
     .addOption(switchOption("--transactional", "not marketing: also send to those who have only switched off offers"))
     .addOption(
       option("--csv <path>", "send to each row of a file, instead of <to>; {{name}} is that column", TEXT).conflicts([
@@ -148,7 +150,12 @@ function contentOf(account: string, text: string | undefined, flags: SendFlags):
   const { choice, replyTo, format, split, at: sendAt, campaign } = flags;
   const choices = choice?.map((each) => ({ id: each.replace(/=.*/s, ""), text: each.replace(/^.*?=/s, "") }));
   const fields = { account, text, choices, replyTo, format, split, sendAt, campaign, template: templateOf(flags) };
-  return { ...fields, ...(flags.transactional === true && { transactional: true }) } as Pattern;
+  const { transactional, autoPause } = flags;
+  return {
+    ...fields,
+    ...(transactional === true && { transactional }),
+    ...(autoPause === true && { autoPause }),
+  } as Pattern;
 }
 
 async function send(

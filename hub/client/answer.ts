@@ -1,10 +1,11 @@
 import { type ConcordError, invalidArgument } from "../../common/errors.ts";
 import { type ModelPart, partsOf } from "./model-parts.ts";
+import type { ReasoningFilter } from "./reasoning.ts";
 
 // These are the finish reasons of the AI SDK, and those that it and other libraries pass on from their providers.
-const FILTERED = /^(content.filter|refusal|safety|recitation|blocklist|prohibited|spii|guardrail)/i;
+const FILTERED = /^(content.filter|refusal|safety|recitation|blocklist|prohibited|spii|guardrail|sensitive$)/i;
 const TOO_LONG = /^((model_)?length|max_|(model_)?context_)/i;
-const ENDED_EARLY = /^(interrupted|steered|abort(ed)?|insufficient_system_resource)$|deadline/i;
+const ENDED_EARLY = /^(interrupted|steered|abort(ed)?|insufficient_system_resource|network_error)$|deadline/i;
 
 const FAILED = "The model's stream was aborted or has failed";
 const UNKNOWN = "The stream is not from the AI SDK, LangChain or OpenAI's SDK. Pass a stream of its text";
@@ -19,6 +20,9 @@ const REPEATED =
 export interface AnswerHooks {
   /** Whether an answer fails if it is known to be incomplete. */
   readonly mustBeWhole: boolean;
+  readonly reasoning?: ReasoningFilter | undefined;
+  /** Returns whether the turn would run again after a failure. */
+  canRetry?(): boolean;
   toolCalled(): void;
   /** Stores the steps that `withSteps` has found so far. */
   showSteps?(content: unknown): Promise<unknown>;
@@ -41,8 +45,8 @@ export class Answer {
     let [pending, hasText, endsInTool] = ["", false, false];
     let length = 0;
     let [isKnown, ending, warning, previous]: [boolean?, string?, string?, string?] = [];
-    for await (const chunk of stream)
-      for (const part of partsOf(chunk)) {
+    for await (const parts of this.#partsOf(stream))
+      for (const part of parts) {
         const { type, id, text, finishReason, rawFinishReason } = part;
         if (type === undefined) throw this.#final(UNKNOWN);
         if (part.stepsAt !== undefined) {
@@ -75,13 +79,20 @@ export class Answer {
     if (isKnown === false) throw this.#final(UNKNOWN);
     const problem = ending === BROKEN_OFF || ending === CUT || !endsInTool ? ending : AFTER_TOOL;
     const isRejected = this.#hooks.mustBeWhole || !hasText;
-    if (problem === BROKEN_OFF && isRejected) throw new Error(problem);
+    if (problem === BROKEN_OFF && (isRejected || this.#hooks.canRetry?.() === true)) throw new Error(problem);
     if (problem === AFTER_TOOL && isRejected) throw this.#final(problem);
     if (problem === CUT && this.#hooks.mustBeWhole) throw this.#final(problem);
     if (problem === CUT && !hasText) throw invalidArgument(problem);
     if (!hasText) throw invalidArgument("The model's stream ended without text. Check the model's settings");
     if (problem !== undefined) warning = problem;
     if (warning !== undefined) this.warning = invalidArgument(`${warning}. The text was sent`);
+  }
+
+  async *#partsOf(stream: AsyncIterable<unknown> | Iterable<unknown>): AsyncGenerator<Iterable<ModelPart>> {
+    const { reasoning } = this.#hooks;
+    for await (const chunk of stream)
+      yield reasoning ? [...partsOf(chunk)].flatMap((part) => [...reasoning.pass(part)]) : partsOf(chunk);
+    yield reasoning?.flush() ?? [];
   }
 
   #final(message: string): ConcordError {

@@ -16,7 +16,7 @@ export interface ModelPart {
 type Outcome = Partial<Record<string, string>> & { incomplete_details?: { reason?: string }; error?: Error };
 type Delta = { content?: unknown; refusal?: string | undefined; tool_calls?: unknown[] | undefined };
 interface Chunk extends ModelPart, Delta {
-  readonly choices?: { index?: number; delta?: Delta; finish_reason?: string }[];
+  readonly choices?: { index?: number; delta?: Delta; finish_reason?: string }[] | null;
   readonly delta?: string;
   readonly message?: string;
   readonly item?: { type: string };
@@ -41,7 +41,9 @@ function* partsOfDelta(
   const isTool = (delta.tool_calls?.length ?? 0) > 0;
   const finishReason = (delta.refusal ?? "") === "" ? (reason ?? "") : "refusal";
   if (mustFinish && (isTool || (delta.content ?? "") !== "")) yield { type: "start-step" };
-  yield { type: "text-delta", text: delta.content };
+  // Mistral's reasoning models send a list of parts.
+  const parts = Array.isArray(delta.content) ? (delta.content as ModelPart[]) : [{ type: "text", text: delta.content }];
+  for (const { type, text } of parts) yield { type: "text-delta", text: type === "text" ? text : "" };
   if (isTool) yield { type: "tool-call" };
   if (finishReason !== "")
     yield {
@@ -55,8 +57,9 @@ export function partsOf(given: unknown): Iterable<ModelPart> {
   if (typeof given === "string") return [{ type: "text-delta", text: given }];
   const chunk = Object(given) as Chunk;
   const { type = "", choices, item, response = {} } = chunk;
-  if (Array.isArray(choices)) {
-    const { delta = {}, finish_reason: reason } = choices.find(({ index = 0 }) => index === 0) ?? {};
+  // Some servers end with null in the chunk that has the usage.
+  if (Array.isArray(choices) || choices === null) {
+    const { delta = {}, finish_reason: reason } = choices?.find(({ index = 0 }) => index === 0) ?? {};
     return partsOfDelta(delta, reason, true);
   }
   if (type === "ai") {

@@ -7,7 +7,8 @@ import { NEXT_DEFAULTS, TURN_BATCH, TURN_RULES } from "../delivery/turn-limits.t
 import { onAbort } from "../history/client/remote-attempt.ts";
 import { isUnknownRoute, pauseMs } from "../history/client/remote-connection.ts";
 import type { Hub } from "./hub.ts";
-import { describe } from "./model-errors.ts";
+import { describe, isRejectedRequest } from "./model-errors.ts";
+import type { Habits } from "./reasoning.ts";
 import { type AnswerOptions, Attempt, type Turn } from "./turn.ts";
 
 /** The turn is finished when the result has settled. It is retried if the handler throws. */
@@ -41,6 +42,7 @@ const OPTIONS = [
   "preset",
   ...TERMS,
   "wholeAnswers",
+  "hideReasoning",
   "repeatTools",
   "conversations",
   "onError",
@@ -51,6 +53,7 @@ const PRESETS = {
     silenceMs: 30 * 60_000,
     loopLimit: 10,
     wholeAnswers: true,
+    hideReasoning: true,
     repeatTools: false,
     outageMs: 10 * 60_000,
     handOver: true,
@@ -62,6 +65,7 @@ const CONFIRM_MS = 25;
 /** A turn that ends sooner saves the request that waits for a stop. */
 const WATCH_AFTER_MS = 100;
 const GRACE_MS = 5000;
+const UNREJECTED_MAX = 10_000;
 /** A lease survives the loss of this many extensions, less one. */
 const EXTENSIONS_IN_LEASE = 4;
 
@@ -101,6 +105,9 @@ class Worker {
   readonly #running = new Map<string, Attempt>();
   /** The confirmations and failures that are on their way to the hub. */
   readonly #reports = new Set<Promise<unknown>>();
+  readonly #habits: Habits = {};
+  /** The turns whose last failure here was no rejection by the model. */
+  readonly #unrejected = new Set<string>();
   #finished: string[] = [];
   #extending: ReturnType<typeof setInterval> | undefined;
   #wake = ignore;
@@ -174,7 +181,14 @@ class Worker {
 
   #start(leased: LeasedTurn): void {
     const { timeoutMs = NEXT_DEFAULTS.timeoutMs, leaseMs = NEXT_DEFAULTS.leaseMs } = this.#terms;
-    const attempt = new Attempt(this.#hub, this.#name, leased, (error) => this.#report(error, turn), this.#options);
+    const attempt = new Attempt(
+      this.#hub,
+      this.#name,
+      leased,
+      (error) => this.#report(error, turn),
+      this.#options,
+      this.#habits,
+    );
     const turn: Turn = attempt.turn;
     const key = (this.#terms.parallel ?? 1) > 1 ? `${turn.person}\n${turn.conversation}` : turn.person;
     // The hub offers a person's turn only when the last lease has ended, which this worker may not have noticed yet.
@@ -205,7 +219,9 @@ class Worker {
       () => end() && this.#confirm(turn.lease),
       (error: unknown) => {
         if (!end()) return;
-        attempt.fail(error);
+        attempt.fail(error, !this.#unrejected.delete(turn.id) && turn.attempt > 1);
+        if (this.#unrejected.size > UNREJECTED_MAX) this.#unrejected.clear();
+        if (!isRejectedRequest(error)) this.#unrejected.add(turn.id);
         this.#track(this.#fail(attempt, describe(error)));
         this.#report(error, turn);
       },

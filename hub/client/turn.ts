@@ -1,11 +1,13 @@
 import { ignore } from "../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../common/errors.ts";
-import type { ContextRequest, LeasedTurn, ReplyRequest, TurnRules } from "../delivery/turn-schema.ts";
+import { NEXT_DEFAULTS } from "../delivery/turn-limits.ts";
+import type { ContextRequest, LeasedTurn, NextRequest, ReplyRequest } from "../delivery/turn-schema.ts";
 import { pumpChunks } from "../history/client/stream.ts";
 import type { Message } from "../history/model/schema.ts";
 import { Answer } from "./answer.ts";
 import { isRejectedRequest } from "./model-errors.ts";
 import type { Hub } from "./hub.ts";
+import { type Habits, ReasoningFilter, withoutReasoning } from "./reasoning.ts";
 
 /** The fields of a send request that a reply can have. */
 export type ReplyOptions = Omit<ReplyRequest, "lease" | "index" | "status" | "delta" | "offset">;
@@ -20,6 +22,8 @@ export interface AnswerOptions {
    * @default false
    */
   readonly wholeAnswers?: boolean | undefined;
+  /** Removes the reasoning that a model puts before its answer, such as between `<think>` tags. @default false */
+  readonly hideReasoning?: boolean | undefined;
   /** With false, a turn whose stream has shown a tool call is set aside instead of being retried. @default true */
   readonly repeatTools?: boolean | undefined;
 }
@@ -74,6 +78,8 @@ export class Attempt {
   isFinal = false;
   readonly #onError: (error: unknown) => void;
   readonly #options: AnswerOptions;
+  readonly #habits: Habits;
+  readonly #isLast: boolean;
   /** Without a fallback, a handler may rely on its last attempt to apologize. */
   readonly #hasFallback: boolean;
   #hasPictures: boolean;
@@ -92,8 +98,11 @@ export class Attempt {
     endpoint: string,
     leased: LeasedTurn,
     onError: (error: unknown) => void,
-    options: AnswerOptions & Pick<TurnRules, "fallbackText" | "handOver">,
+    options: AnswerOptions & Pick<NextRequest, "fallbackText" | "handOver" | "attempts">,
+    habits: Habits,
   ) {
+    this.#habits = habits;
+    this.#isLast = leased.attempt >= (options.attempts ?? NEXT_DEFAULTS.attempts);
     this.#hasFallback = options.fallbackText !== undefined || options.handOver === true;
     this.#hasPictures = leased.attempt === 1 && leased.messages.some(({ files }) => files !== undefined);
     this.#onError = onError;
@@ -113,9 +122,9 @@ export class Attempt {
     this.#controller.abort(reason);
   }
 
-  /** Ends the attempt with its handler's error. A request that the model has rejected is retried only without pictures. */
-  fail(error: unknown): void {
-    this.isFinal ||= this.#hasFallback && !this.#hasPictures && isRejectedRequest(error);
+  /** Ends the attempt with its handler's error. A request that the model has rejected gets one more attempt. */
+  fail(error: unknown, wasRejected: boolean): void {
+    this.isFinal ||= this.#hasFallback && wasRejected && !this.#hasPictures && isRejectedRequest(error);
     this.abort(error);
   }
 
@@ -159,7 +168,9 @@ export class Attempt {
       throw invalidArgument("The reply is not a string, a send request or a stream. If it is a promise, await it");
     if (!isText && "fullStream" in content) throw invalidArgument("The reply is a model's result. Pass its stream");
     const request: Exclude<Reply, string | ReplyStream> = { ...options, ...(isText ? { text: content } : content) };
-    const { account = this.turn.account, to = this.turn.address, text, ...fields } = request;
+    const { account = this.turn.account, to = this.turn.address, text: given, ...fields } = request;
+    const text = typeof given === "string" && this.#options.hideReasoning === true ? withoutReasoning(given) : given;
+    if (text === "" && given !== "") throw invalidArgument("The reply has only reasoning. Raise the limit of tokens");
     if (account !== this.turn.account || to !== this.turn.address)
       throw invalidArgument("The reply has another account or recipient than its turn. Use hub.send");
     const { files, location, template, reaction, native, content: json } = fields;
@@ -189,6 +200,8 @@ export class Attempt {
       // A channel has no place for steps, and its customer must not get them as text.
       showSteps: async (content) => this.turn.account ?? enqueue({ content }, { delta: "", content }),
       mustBeWhole: this.#options.wholeAnswers === true,
+      reasoning: this.#options.hideReasoning === true ? new ReasoningFilter(this.#habits) : undefined,
+      canRetry: () => !this.#isLast && !this.isFinal,
       toolCalled: () => this.#toolCalled(),
       failedForGood: (hasRunTool) =>
         (this.isFinal ||= hasRunTool || this.#hasFallback || this.#options.wholeAnswers === true),

@@ -66,6 +66,9 @@ const GATES = {
   around: { since: "0.6.0" },
   parallel: { since: "0.6.0" },
   steps: { since: "0.6.0", subject: "A delta with content" },
+  autoPause: { since: "0.6.0" },
+  audience: { since: "0.6.0" },
+  conversationWaits: { since: "0.6.0", subject: "Marking one conversation as done" },
   // The hub works without these during an upgrade.
   parkedMessages: { since: "0.3.0" },
   trackedAttempts: { since: "0.3.0" },
@@ -77,6 +80,7 @@ const GATES = {
   largeBacklogs: { since: "0.5.0" },
   copied: { since: "0.6.0" },
   leaseWaits: { since: "0.6.0" },
+  standby: { since: "0.6.0" },
 } as const satisfies Record<string, Gate>;
 
 export type Feature = keyof typeof GATES;
@@ -84,7 +88,10 @@ export const FEATURES: Readonly<Record<Feature, Gate>> = GATES;
 
 /** The fields of a request to send that an older hub would ignore. */
 interface SendFields extends Partial<
-  Record<"sendAt" | "campaign" | "status" | "format" | "split" | "recipientName" | "transactional", unknown>
+  Record<
+    "sendAt" | "campaign" | "status" | "format" | "split" | "recipientName" | "transactional" | "autoPause",
+    unknown
+  >
 > {
   readonly choices?: readonly { readonly url?: string }[];
   readonly template?: { readonly header?: unknown; readonly buttons?: readonly { readonly placeholder?: unknown }[] };
@@ -94,7 +101,7 @@ interface SendFields extends Partial<
 export function featuresOfSend(request: SendFields): Feature[] {
   const { choices, template } = request;
   const used: Feature[] = [];
-  for (const field of ["sendAt", "campaign", "status", "format"] as const)
+  for (const field of ["sendAt", "campaign", "status", "format", "autoPause"] as const)
     if (request[field] !== undefined) used.push(field);
   if (request.split === true) used.push("split");
   if (choices?.some(({ url }) => url !== undefined) === true) used.push("choices[].url");
@@ -114,4 +121,5 @@ export function featuresOfSend(request: SendFields): Feature[] {
 export const featuresOfPersonPatch = (patch: { readonly handledBy?: unknown }): Feature[] => [
   patch.handledBy === undefined ? "personPatches" : "handledBy",
   ...(["heldBy", "done", "seen", "create"] as const).filter((field) => field in patch),
+  ...("conversation" in patch ? ["conversationWaits" as const] : []),
 ];

@@ -165,6 +165,14 @@ export interface Rejected extends Failure {
    * in a row, the account pauses and their messages wait. Otherwise the message fails.
    */
   readonly isUnknown?: boolean | undefined;
+  /** Every recipient of this message would get the error, as with a template that is paused. */
+  readonly concernsAll?: boolean | undefined;
+}
+
+/** The number of people whom an account may reach outside the reply window in 24 hours, and how many of them are left. */
+export interface DailyLimit {
+  readonly peoplePerDay: number;
+  readonly left?: number;
 }
 
 interface Addressed {
@@ -216,6 +224,10 @@ export interface MessageReceived extends Addressed, Loose<Content> {
    * that event may have an empty `address`.
    */
   readonly placeholder?: true | undefined;
+  /** Another app controls the conversation, so the message is stored without being announced as received. */
+  readonly standby?: true | undefined;
+  /** The sender is a channel. If its posts are forwarded to this group automatically, the message is the account's. */
+  readonly isAsChat?: true | undefined;
   /** The delivery status of a `synced` echo. */
   readonly status?: Receipt["status"] | undefined;
 }
@@ -234,7 +246,7 @@ export interface MessageDeleted extends Addressed {
 }
 
 /** A receipt identifies its message by `reference`, `id` or `channelId`, or covers all messages sent up to a time. */
-export interface Receipt extends Addressed {
+export interface Receipt extends Addressed, Pick<Rejected, "concernsAll"> {
   readonly kind: "receipt";
   readonly status: "sent" | "failed" | "delivered" | "read";
   readonly reference?: string | undefined;
@@ -404,4 +416,6 @@ export interface Connector<Settings = Record<string, unknown>> {
   diagnose?(account: Account<Settings>): Exchange<Finding[]>;
   /** Returns all templates of the account, or throws an error with the cause and the next step. */
   templates?(account: Account<Settings>): Exchange<TemplateInfo[]>;
+  /** Asks for the account's limit on templates, which a dry run reports. */
+  dailyLimit?(account: Account<Settings>): Exchange<DailyLimit | undefined>;
 }

@@ -26,6 +26,7 @@ const ADDED: Readonly<
   replyRules: "0.5.0",
   isOwnFile: "0.5.0",
   profile: "0.5.0 step",
+  dailyLimit: "0.6.0 step",
 };
 
 /**

@@ -20,7 +20,14 @@ import { explain } from "./text.ts";
 
 const DONE = { pause: "Paused", resume: "Resumed", cancel: "Cancelled" } as const;
 
-function stateOf({ state, counts }: CampaignInfo): VNode {
+function stateOf({ state, counts, pausedBecause }: CampaignInfo): VNode {
+  if (pausedBecause !== undefined)
+    return (
+      <>
+        <State tone="warn">Paused itself</State>
+        <p class="small">{visible(pausedBecause)}</p>
+      </>
+    );
   if (state === "cancelled") return <State tone="bad">Cancelled</State>;
   if (state === "paused") return <State tone="warn">Paused</State>;
   return counts.accepted > 0 ? <State tone="good">Active</State> : <State tone="idle">Finished</State>;

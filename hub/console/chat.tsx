@@ -82,9 +82,11 @@ export function Messages(
     isComplete?: boolean;
     /** Other entries of the timeline, oldest first. */
     extras?: readonly { readonly time: string; readonly node: VNode }[];
+    /** Gets the position of each message that comes into view. */
+    onSeen?: (position: number) => void;
   } & MessageActions,
 ): VNode {
-  const { chat, empty, found, isComplete, extras = [], ...actions } = props;
+  const { chat, empty, found, isComplete, extras = [], onSeen, ...actions } = props;
   const log = useRef<HTMLDivElement>(null);
   const [newer, setNewer] = useState(NEWER_STEP);
   const all = chat.data?.messages ?? [];
@@ -99,6 +101,14 @@ export function Messages(
     bubble?.scrollIntoView({ block: "center" });
     if (!document.activeElement?.closest("form")) bubble?.focus({ preventScroll: true });
   }, [found, foundAt >= 0, isComplete]);
+  useEffect(() => {
+    const observer = new IntersectionObserver((entries) => {
+      for (const { isIntersecting, target } of entries)
+        if (isIntersecting) onSeen?.(Number(target.getAttribute("data-position")));
+    });
+    for (const bubble of log.current?.querySelectorAll("[data-position]") ?? []) observer.observe(bubble);
+    return () => observer.disconnect();
+  }, [shown.length, shown.at(-1)?.id]);
   const show = (transcript: ChatMessages): VNode => {
     const rest = extras.filter(({ time }) => transcript.cursor === undefined || time >= (shown[0]?.time ?? ""));
     const until = (time: string): VNode[] =>

@@ -75,6 +75,7 @@ export function Bubble(
     <article
       class={`bubble ${role === "system" ? "system" : side}${isFound ? " found" : ""}`}
       tabIndex={isFound ? -1 : undefined}
+      data-position={message.position}
     >
       {(message.replyTo ?? message.quote) !== undefined && (
         <blockquote>

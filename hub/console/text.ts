@@ -51,6 +51,15 @@ export const authorText = ({ role, ...message }: Message): string =>
 
 export const isUnsent = ({ status }: Message): boolean => status === "failed" || status === "interrupted";
 
+/** Returns the conversations in which a person waits. It has an empty name if an older hub has not recorded where. */
+export const waitsOf = ({ waitingSince, waitingIn, conversation = "" }: PersonInfo): string[] =>
+  waitingIn ?? (waitingSince === undefined ? [] : [conversation]);
+
+/** Returns the conversation to open, which is that of the newest message unless the person only waits in others. */
+export function conversationOf(person: PersonInfo, newest = person.last?.conversation): string | undefined {
+  return person.waitingIn?.includes(newest ?? "") === false ? person.waitingIn[0] : newest;
+}
+
 export const isFromMember = ({ direction, address, sender = address }: Message): boolean =>
   direction === "in" && sender !== address;
 

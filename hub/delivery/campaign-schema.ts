@@ -13,6 +13,7 @@ export type CampaignCounts = Static<typeof CampaignCounts>;
 export const CampaignInfo = Type.Object({
   name: name("The name of the campaign."),
   state: Type.Enum(["active", "paused", "cancelled"]),
+  pausedBecause: optional(text("The error after which a campaign with `autoPause` has paused itself.")),
   created: text("When its first message was accepted, in UTC."),
   accounts: Type.Array(Type.String(), { description: "The accounts that send its messages." }),
   counts: CampaignCounts,
@@ -39,6 +40,15 @@ export const SendForecast = Type.Object({
       "would be accepted, but the caller may not read the person.",
   }),
   problems: Type.Array(Type.String(), { description: "A sentence for each account that is not active." }),
+  limits: optional(
+    Type.Array(
+      Type.Object({
+        account: name("An account whose channel has a daily limit."),
+        peoplePerDay: count("The people whom it may reach outside the reply window in 24 hours."),
+        left: optional(count("How many more it may reach now, if the channel tells.")),
+      }),
+    ),
+  ),
   warnings: optional(
     Type.Array(Type.String(), { description: "Risks that would not keep any message from being sent." }),
   ),

@@ -20,6 +20,8 @@ export interface Progress {
   readonly channelId?: string | undefined;
   readonly sent?: string | undefined;
   readonly error?: Failure | undefined;
+  /** The time that a receipt gives for its status. */
+  readonly time?: string | undefined;
 }
 
 export interface Step {
@@ -36,7 +38,7 @@ const REPEATED_MAX = 64 * 1024;
 export const rankOf = (status: Message["status"]): number => (SENDING_STATUSES as readonly string[]).indexOf(status);
 
 /** Returns the changes that an update causes. A stale update causes none. */
-export function stepsFor(old: Message, { status, part, channelId, sent, error }: Progress): Step[] {
+export function stepsFor(old: Message, { status, part, channelId, sent, error, time }: Progress): Step[] {
   const message = { ...old };
   const parts = partsOf(old);
   // The number of ids determines which part is next, so a part without an id is recorded with an empty one.
@@ -55,7 +57,11 @@ export function stepsFor(old: Message, { status, part, channelId, sent, error }:
   if (status === "failed") return [{ type: status, message: { ...message, status, error: error ?? NO_CAUSE } }];
   // A receipt can overtake the response. Applications still get `message.sent` first.
   const statuses = old.status === "accepted" && status !== "sent" ? (["sent", status] as const) : [status];
-  return statuses.map((type) => ({ type, message: { ...message, status: type } }));
+  const timeFor = (type: string): object => (time !== undefined && type !== "sent" ? { [type]: time } : {});
+  return statuses.map((type) => ({
+    type,
+    message: { ...message, status: type, ...(type !== "accepted" && timeFor(type)) },
+  }));
 }
 
 const NO_CAUSE: Failure = { reason: "channel" };

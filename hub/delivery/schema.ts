@@ -53,6 +53,9 @@ export const SendRequest = Type.Object(
     sendAt: optional(
       text("When to send, in RFC 3339 format with a time zone, up to a year ahead. The default is now."),
     ),
+    autoPause: optional(
+      Type.Boolean({ description: "Pauses the campaign after an error that concerns all of its recipients." }),
+    ),
     campaign: optional(name("Adds the message to a campaign, which can be paused and cancelled. It implies `bulk`.")),
     transactional: optional(
       Type.Boolean({ description: "The message is not marketing, so WhatsApp's switch for offers does not stop it." }),
@@ -92,6 +95,9 @@ export const AccountRequest = Type.Object(
     ),
     perSecond: rate("Overrides the channel's send rate for the account."),
     perSecondInConversation: rate("Overrides the channel's send rate for one conversation."),
+    detectGreetings: optional(
+      Type.Boolean({ description: "With false, a reply from the channel's app is a human's even within two seconds." }),
+    ),
     optOutWords: words("A message with one of these as its whole text opts its sender out. The default is none."),
     optInWords: words("A message with one of these as its whole text ends its sender's opt-out."),
   },

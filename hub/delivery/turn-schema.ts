@@ -124,8 +124,17 @@ export const ReplyRequest = Type.Object(
         description: "Numbers the replies of a turn from 0. Each is sent once, whatever a later attempt writes.",
       }),
     ),
-    ...Type.Omit(SendRequest, ["account", "to", "id", "status", "bulk", "campaign", "transactional", "recipientName"])
-      .properties,
+    ...Type.Omit(SendRequest, [
+      "account",
+      "to",
+      "id",
+      "status",
+      "bulk",
+      "campaign",
+      "autoPause",
+      "transactional",
+      "recipientName",
+    ]).properties,
     status: optional(
       Type.Enum(["open", "complete"], { description: "`open` starts a streamed reply, and `complete` ends it." }),
     ),
@@ -143,6 +152,9 @@ export const ContextRequest = Type.Object(
     ),
     linked: optional(LINKED),
     pictures: optional(Type.Boolean({ description: "`false` only names pictures, for a model that takes only text." })),
+    alternate: optional(
+      Type.Boolean({ description: "Begins with the user and joins messages of one role, as strict models demand." }),
+    ),
     documents: optional(
       Type.Enum(["text", "all"], {
         description: "`text` adds the content of text files, and `all` also attaches PDFs.",

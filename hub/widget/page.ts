@@ -37,7 +37,8 @@ async function requestToken(): Promise<IssuedToken> {
   const options = { method: "POST", credentials: "include", signal: AbortSignal.timeout(TIMEOUT_MS) } as const;
   const response = await fetch(setting("token-url") ?? "/token", options);
   if (response.ok) return (await response.json()) as IssuedToken;
-  throw new Error(`${response.url} responded with status ${response.status}. To send a header, call setToken`);
+  const { url, status } = response;
+  throw Object.assign(new Error(`${url} responded with status ${status}. To send a header, call setToken`), { status });
 }
 
 /** The page can replace this with its own function. */

@@ -42,6 +42,8 @@ export class Session {
   /** A sentence about the visitor's last action. */
   readonly notice: Signal<[TextName, number?] | undefined> = signal();
   readonly isOffline: Signal<boolean> = signal(false);
+  /** Whether the token route has rejected the visitor. */
+  readonly isSignedOut: Signal<boolean> = signal(false);
   readonly chat: Signal<Chat | undefined> = signal();
   /** Messages with a higher `changed` have arrived or changed since the chat was loaded. */
   readonly loadedAt: Signal<number> = signal(Infinity);
@@ -63,6 +65,8 @@ export class Session {
   /** The messages that have been passed to the current chat. */
   readonly #passed = new Set<string>();
   #connection: AbortController | undefined;
+  /** The last check that the present draft has asked for, or 0. */
+  #draftCheck = 0;
   #isRunning = false;
   #failures = 0;
   #retryTimer: ReturnType<typeof setTimeout> | undefined;
@@ -115,13 +119,13 @@ export class Session {
     this.start();
     this.#hide();
     this.enter();
+    this.#check();
     this.isOpen.value = true;
   }
 
-  /** Checks the visitor who has turned to the widget. */
+  /** Runs when the visitor turns to the widget. The next check identifies them. */
   enter(): void {
     if (this.#arrival.value === Infinity) this.#arrival.value = this.#visitor.nextCheck;
-    this.#check();
   }
 
   /** Runs when the visitor turns to something else. Only a check that started since their arrival identifies them. */
@@ -140,19 +144,27 @@ export class Session {
     this.#check();
   }
 
-  /** Replaces the draft. The check at its start records who is writing it. */
+  /** Replaces the draft. A check at its start, or at the visitor's return to it, records who is writing. */
   write(text: string, files = this.unsent.files.value): void {
     this.notice.value = undefined;
-    if (this.#arrival.value === Infinity) this.enter();
+    this.enter();
     if (this.isAnonymous.value) this.unsent.markAnonymous(this.#arrival.value);
-    if (this.unsent.write(text, files, this.#visitor.currentCheck)) this.#check();
+    const isNew = this.unsent.write(text, files, this.#visitor.currentCheck);
+    if (!isNew && this.#draftCheck >= this.#arrival.value) return;
+    this.#draftCheck = this.#visitor.nextCheck;
+    this.#check();
   }
 
   /** Sends the draft, or the text of a button, once a check has confirmed its writer. */
   send(button?: Pick<Written, "text" | "choice" | "replyTo">): void {
-    this.unsent.submit(this.#visitor.nextCheck, button);
+    // Nobody else can have signed in while the visitor has stayed in the widget.
+    const isChecked = button === undefined && this.#draftCheck >= this.#arrival.value;
+    this.unsent.submit(isChecked ? this.#draftCheck : this.#visitor.nextCheck, button);
+    this.#draftCheck = 0;
     this.#seen.value ||= "0";
-    this.#check();
+    const chat = this.chat.value;
+    if (!isChecked) this.#check();
+    else if (chat?.getSnapshot().connection === "connected") this.#onConnected(chat);
   }
 
   /** Moves a message that is not stored back into the text box. */
@@ -210,6 +222,7 @@ export class Session {
     batch(() => {
       this.#hiddenUntil.value = this.#visitor.nextCheck;
       this.unsent.hideDraft();
+      this.#draftCheck = 0;
     });
   }
 
@@ -217,7 +230,9 @@ export class Session {
     this.#isRunning = true;
     if (this.chat.value === undefined) this.#setOnline(false);
     this.#visitor.check().catch((error: unknown) => {
-      if (error !== FORGOTTEN) this.#retry("The chat has no token, and will try again:", error);
+      if (error === FORGOTTEN) return;
+      this.isSignedOut.value = [401, 403].includes((Object(error) as { status?: number }).status ?? 0);
+      this.#retry("The chat has no token, and will try again:", error);
     });
   }
 
@@ -237,6 +252,7 @@ export class Session {
     this.#person.value = person;
     if (person !== before) this.#page.tell(person);
     this.#checked.value = number;
+    this.isSignedOut.value = false;
     if (number >= this.#hiddenUntil.value) this.unsent.showDraft();
     this.#checkedUnread.value = this.#unreadTimes.value.length;
     clearTimeout(this.#retryTimer);
@@ -306,7 +322,7 @@ export class Session {
       this.#seen.value = hasChat ? this.#seen.value || "0" : "";
     });
     if (state.connection === "connected" && !wasConnected) this.#onConnected(chat);
-    if (this.#unreadTimes.value.length > unreadBefore) this.recheck();
+    if (this.#unreadTimes.value.length > unreadBefore && !this.isOpen.value) this.recheck();
   }
 
   #onConnected(chat: Chat): void {

@@ -21,6 +21,7 @@ export const TEXTS = {
   edit: "Edit",
   offline: "The chat is reconnecting. You can keep writing, and we will send your messages when it is back.",
   stay: "The chat is reconnecting. If you write, stay in the chat until your message has been sent.",
+  "sign-in": "Sign in to use the chat.",
   failed: "That could not be loaded. Please try again.",
   discarded: "Your message was not sent, because we could not confirm who wrote it. Please write it again.",
   "attach-again": "Your files were not sent. Please attach them again.",

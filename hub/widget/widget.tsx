@@ -54,6 +54,7 @@ function closeOnEscape(event: KeyboardEvent): void {
 
 function status(): string | undefined {
   if (notice.value) return say(...notice.value);
+  if (session.isSignedOut.value) return say("sign-in");
   if (isOffline.value) return say(session.isAnonymous.value && navigator.onLine ? "stay" : "offline");
   return undefined;
 }

@@ -12,6 +12,7 @@ type Reason = Feature | { readonly isHarmlessBecause: string };
 
 const same = (reason: Reason, additions: string[]) => Object.fromEntries(additions.map((name) => [name, reason]));
 const callOf = (name: string): string => `call "${name}" at the owner of a person`;
+const eventsWith = (name: string) => ["echo", "message"].map((kind) => `channelEvent(kind=${kind}).${name}`);
 const fieldsOf = (...names: string[]): string[] => names.flatMap((name) => [`message.${name}`, `messageInput.${name}`]);
 
 /**
@@ -39,6 +40,21 @@ const ADDITIONS: Readonly<Record<string, Reason>> = {
   ...same("copied", fieldsOf("copied")),
   [callOf("searchHistory")]: "historySearch",
   '"list" args.around': "around",
+  [callOf("audience")]: "audience",
+  '"updatePerson" args.conversation': "conversationWaits",
+  ...same("standby", [...fieldsOf("standby"), ...eventsWith("standby")]),
+  ...same("autoPause", [
+    ...fieldsOf("autoPause", "error.pausedCampaign", "channelChange.error.pausedCampaign"),
+    ...["concernsAll", "error.pausedCampaign"].map((name) => `channelEvent(kind=receipt).${name}`),
+    '"changed" args.error.pausedCampaign',
+    '"progress" args.progress.error.pausedCampaign',
+    '"retryMessage" args.isForResume',
+  ]),
+  ...same({ isHarmlessBecause: "An older owner records less, as it always has" }, [
+    ...fieldsOf("delivered", "read"),
+    ...eventsWith("isAsChat"),
+    '"progress" args.progress.time',
+  ]),
   '"takeTurns" args.parallel': "parallel",
   'call "waitForTurn" at the owner of a partition': "leaseWaits",
   ...same({ isHarmlessBecause: "No conversation has details or versions while an older hub runs" }, [
@@ -50,8 +66,9 @@ const ADDITIONS: Readonly<Record<string, Reason>> = {
   ...same({ isHarmlessBecause: "The hub that has the request applies it" }, [
     '"conversations" args.linked',
     '"conversations" args.partial',
+    '"turnContext" args.alternate',
+    '"turnContext" args.documents',
   ]),
-  '"turnContext" args.documents': { isHarmlessBecause: "An older owner names each document, as without the option" },
   'call "count reads within --person-rate" at the owner of a partition': {
     isHarmlessBecause: "A hub counts by itself if the call fails",
   },

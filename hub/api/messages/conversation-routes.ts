@@ -67,10 +67,12 @@ export const CONVERSATION_ROUTES: readonly Route[] = [
     permission: "read",
     priority: "read",
     summary: "Returns the details of a conversation. An unknown one has none",
+    query: schema.ConversationQuery,
     response: json(schema.ConversationInfo),
-    handle({ engine, access, admission, names }) {
-      access.checkConversation(admission, names.name);
-      return engine.details.get(names.person, names.name);
+    async handle({ engine: { details }, access, admission, names: { person, name }, query }) {
+      access.checkConversation(admission, name);
+      const info = await details.get(person, name);
+      return query.audience === true ? { ...info, audience: await details.audience(person, name) } : info;
     },
   }),
   route({

@@ -78,7 +78,9 @@ export const CAMPAIGN_ROUTES: readonly Route[] = [
       const warnings = [...new Set(namesIn(offers, "account"))]
         .filter((name) => delivery.accounts.require(name).optOutWords.size === 0)
         .map((name) => `The account "${name}" has no optOutWords, so nobody can opt out by replying STOP. Set them`);
-      return { outcomes, problems, ...(warnings.length > 0 && { warnings }) };
+      const templated = given.filter((each) => (each as SendRequest).template !== undefined);
+      const limits = await delivery.forecasts.limitsOf([...new Set(namesIn(templated, "account"))]);
+      return { outcomes, problems, ...(limits.length > 0 && { limits }), ...(warnings.length > 0 && { warnings }) };
     },
   }),
   route({

@@ -84,6 +84,7 @@ export async function exportAll(
     const total = outdated.reduce((sum, { size }) => sum + size, added.size);
     for (let number = 0; number < outdated.length || added.size > 0; number += 1) {
       const part = new Part(folder, number, heldCharacters);
+      await part.updateColumns();
       const versions = new Map(outdated[number]);
       const room = number < outdated.length - 1 ? 0 : Math.max(0, partPeople - part.people.size);
       for (const [name, version] of [...added].slice(0, room)) if (added.delete(name)) versions.set(name, version);

@@ -4,7 +4,7 @@ import { Readable } from "node:stream";
 import { fileLocation, makeDirectory } from "../../../common/objects/file-location.ts";
 import { exportedVersion } from "../../history/model/conversation/details.ts";
 import type { ExportPage } from "../../history/model/schema.ts";
-import { MESSAGES, rowsIn, UNDATED, writeTable } from "./tables.ts";
+import { hasColumnsOf, MESSAGES, rowsIn, UNDATED, writeTable } from "./tables.ts";
 
 /** The folder of the export's state. Query engines skip folders whose names start with an underscore. */
 export const STATE = "_state";
@@ -92,6 +92,15 @@ export class Part {
     for (const day of outdated) await (used.has(day) ? this.#rewrite(day, replaced, spool) : this.#remove(day));
     await this.#save();
     rmSync(spool.folder, { recursive: true, force: true });
+  }
+
+  /** Gives the files of an earlier release the present columns, because engines cannot read a mix. */
+  async updateColumns(): Promise<void> {
+    for (const day of this.#days()) {
+      const [path, table] = [this.#pathOf(day), UNDATED[day] ?? MESSAGES];
+      if (existsSync(path) && !(await hasColumnsOf(path, table)))
+        await writeTable(path, table, rowsIn(path, table, new Set()));
+    }
   }
 
   async #rewrite(day: string, replaced: ReadonlySet<string>, spool: Spool): Promise<void> {

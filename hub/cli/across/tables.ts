@@ -110,6 +110,12 @@ async function* groupsOf(batches: AsyncIterable<readonly string[]>): AsyncGenera
   if (group.length > 0) yield group;
 }
 
+/** Returns whether a file has the columns of a table, which one from another release may not. */
+export async function hasColumnsOf(path: string, { types }: Table): Promise<boolean> {
+  const { schema } = await parquetMetadataAsync(await asyncBufferFromFile(path), { initialFetchSize: 2 ** 16 });
+  return String(schema.slice(1).map(({ name }) => name)) === String(Object.keys(types));
+}
+
 /** Yields the JSON of the rows in a file of the export, without those of some people. */
 export async function* rowsIn(path: string, table: Table, without: ReadonlySet<string>): AsyncGenerator<string[]> {
   const column = "message" in table.types ? "message" : "details";

@@ -20,6 +20,7 @@ interface Forecast {
   readonly warnings: Set<string>;
   /** The number of accepted recipients whom the token may not read. */
   unchecked: number;
+  limit?: NonNullable<SendForecast["limits"]>[number] | undefined;
 }
 
 export const doneOf = ({ accepted, known, rejected, forecast }: Progress): number =>
@@ -61,7 +62,9 @@ export async function submit(
       outcomes,
       problems,
       warnings = [],
+      limits: [limit] = [],
     } = JSON.parse(await connection.call(call, (each) => each.text())) as SendForecast;
+    into.limit = limit;
     for (const problem of problems) into.problems.add(problem);
     for (const warning of warnings) into.warnings.add(warning);
     into.unchecked += outcomes.filter((outcome) => outcome === "unchecked").length;

@@ -31,6 +31,8 @@ export interface ListFlags extends ClientFlags {
 
 const CLOSED_WINDOW =
   "has an open reply window at that time, so the messages would fail. Send a template on WhatsApp, or wait until they write";
+const AFTER_PAUSE = "The campaign will pause itself. Resume it a day later";
+const WITHOUT_PAUSE = "Pass --auto-pause, or the remaining messages will fail";
 const BAR_WIDTH = 20;
 /** A real send first checks this many recipients, to find what affects all of them. */
 const SAMPLE = 20;
@@ -85,6 +87,10 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
     if (dryRun && unchecked > 0)
       warn(`Warning: this token cannot read ${unchecked} of the people, so their opt-outs and windows are not checked`);
     if (dryRun) for (const warning of expected?.forecast?.warnings ?? []) warn(`Warning: ${warning}`);
+    const { limit } = expected?.forecast ?? {};
+    const planned = dryRun ? (expected?.accepted ?? 0) : recipients.length;
+    if (limit && planned > (limit.left ?? limit.peoplePerDay))
+      warn(`Warning: ${planned} recipients exceed the daily limit. ${given.autoPause ? AFTER_PAUSE : WITHOUT_PAUSE}`);
     if (dryRun || !isStopped) {
       for (const problem of [...problems, ...closed]) warn(`Warning: ${problem}`);
       await confirmTime(given.sendAt, flags, io);
@@ -121,7 +127,14 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
       invalid: [...invalid, ...rejected],
       duplicates,
       ...(dryRun && { sendAt: isLater ? given.sendAt : undefined }),
-      ...(predicted && { sendable: predicted.accepted, optedOut, windowClosed, unchecked, problems: [...problems] }),
+      ...(predicted && {
+        sendable: predicted.accepted,
+        optedOut,
+        windowClosed,
+        unchecked,
+        problems: [...problems],
+        limit,
+      }),
       messages: messages?.map((recipient) => {
         const { to, text, template: { values, header, buttons } = {} } = list.requestOf(recipient);
         return {
@@ -146,6 +159,9 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
         ? [
             `To be sent: ${predicted.accepted}, opted out: ${optedOut.length}, outside the reply window: ${windowClosed.length}, already in the campaign: ${known}`,
           ]
+        : []),
+      ...(limit && dryRun
+        ? [`Daily limit: ${limit.peoplePerDay} people, left: ${limit.left ?? "the channel does not tell"}`]
         : []),
       ...(dryRun || isLater ? [`Time: ${isLater ? timeOf(given.sendAt ?? "") : "now"}`] : []),
       isStopped || messages !== undefined

@@ -2,7 +2,7 @@ import type { Rejected, Retry } from "../connector.ts";
 
 // What the hub does about each of Meta's errors. The manual's tables are generated from these rows.
 
-export type Reaction = Pick<Retry, "cause"> | Pick<Rejected, "reason" | "isUnknown">;
+export type Reaction = Pick<Retry, "cause"> | Pick<Rejected, "reason" | "isUnknown" | "concernsAll">;
 
 export interface ErrorRow {
   /**
@@ -32,6 +32,8 @@ const rowsFrom = (source: ErrorRow["source"], ...rows: [codes: string, Reaction,
  */
 export const UNKNOWN: Reaction = { reason: "channel", isUnknown: true };
 
+const FOR_ALL: Reaction = { reason: "template", concernsAll: true };
+
 const SHARED = [
   ...rowsFrom(
     "Graph",
@@ -53,13 +55,14 @@ export const WHATSAPP_ERRORS: readonly ErrorRow[] = [
     ["130429", { cause: "account" }, "The number is too fast"],
     ["131000 131016 131057 133004", { cause: "channel" }, "Meta has a problem, or maintains the account"],
     ["0 10 131005", { cause: "attention" }, "The token is invalid or lacks a permission"],
-    ["131031 131048", { cause: "attention" }, "The account is locked, or limited for spam"],
+    ["131031 131048", { cause: "attention" }, "The account is locked, or may send no more for now"],
     ["131042", { cause: "attention" }, "The payment method has a problem"],
     ["33 133010", { cause: "attention" }, "The number was deleted or is not registered"],
     ["131047", { reason: "window_closed" }, "The 24-hour window has closed"],
     ["131026 130403", { reason: "unreachable" }, "The person cannot get messages, or you blocked them"],
     ["131050", { reason: "opted_out" }, "The person has stopped marketing messages"],
     ["131049 130472", { reason: "held_back" }, "Meta withholds marketing from this person"],
+    ["132001 132015 132016", FOR_ALL, "The template does not exist, or is paused or disabled"],
     ["132000-132018 134100-134103", { reason: "template" }, "The template or its values cannot be used"],
     ["131008 131009 131051-131053", { reason: "content" }, "A field or file is invalid"],
   ),
@@ -72,7 +75,7 @@ export const WHATSAPP_ERRORS: readonly ErrorRow[] = [
     ["131030", { reason: "unreachable" }, "The person is not a recipient of the test number"],
     ["131021 131062 137000", { reason: "unreachable" }, "The recipient is you, needs a number, or has a new key"],
     ["131020 131041 131207", { reason: "unreachable" }, "The group is empty, unknown or suspended"],
-    ["131063", { reason: "template" }, "Marketing templates are turned off"],
+    ["131063", FOR_ALL, "Marketing templates are turned off"],
     ["132068 132069", { reason: "content" }, "The flow is blocked or throttled"],
     ["130497 135000", UNKNOWN, "The person's country is restricted, or Meta names no cause"],
   ),

@@ -42,6 +42,10 @@ export function problemInReceipt(error: unknown, table: ErrorTable): string | un
   return needsOwner ? problemText("attention", code, detail || "A message was not delivered") : undefined;
 }
 
+/** Returns whether every recipient of a message would get a receipt's error. */
+export const concernsAll = (error: unknown, table: ErrorTable): true | undefined =>
+  "concernsAll" in (describe(error, table).meaning ?? {}) || undefined;
+
 /** Classifies an error by its HTTP status. This covers unlisted codes, and responses of a proxy in front of Meta. */
 function meaningOfStatus(status: number, error: unknown): Reaction {
   if (status === 401) return { cause: "attention" };
@@ -53,6 +57,8 @@ function meaningOfStatus(status: number, error: unknown): Reaction {
 
 function nextStep(cause: Retry["cause"], code: string): string {
   if (isInvalidToken(code)) return "Save the account with a new token.";
+  if (code === "131048") return "Check the number's daily limit and quality in WhatsApp Manager, and wait a day.";
+  if (code === "131042") return "Add or correct the payment method in WhatsApp Manager.";
   if (cause === "account") return "The hub waits and retries. If this continues, lower the account's perSecond.";
   return cause === "attention" ? "Check the account and its token in Meta's dashboard." : "The hub will retry.";
 }

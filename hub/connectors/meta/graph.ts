@@ -155,12 +155,15 @@ export const introduced = (introduction: string, problem: Retry | undefined): Re
 /**
  * Subscribes the token's app to an account's webhooks, because Meta ends a subscription whose deliveries keep failing.
  * A complete subscription is left alone, since a new one would reset its fields and its callback URL.
+ *
+ * @param optional - the fields that the account can do without, if Meta refuses them
  */
 export function* renewSubscription(
   settings: GraphSettings,
   id: string,
   fields: readonly string[],
   errors: ErrorTable,
+  optional: readonly string[] = [],
 ): Exchange<Retry | undefined> {
   const path = `${id}/subscribed_apps`;
   const listed = yield graph(settings, path);
@@ -172,10 +175,19 @@ export function* renewSubscription(
   const idOf = (app: unknown) => textAt(app, "id") ?? textAt(app, "whatsapp_business_api_data", "id");
   const own: unknown = apps.find((app) => appId === undefined || idOf(app) === appId);
   const current = listAt(own, "subscribed_fields");
-  if (own !== undefined && fields.every((field) => current.includes(field))) return undefined;
+  const subscription = (...added: readonly unknown[]): HttpRequest => {
+    const all = [...new Set([...current, ...fields, ...added])].join(",");
+    return graph(settings, path, { json: all ? { subscribed_fields: all } : {} });
+  };
+  const lacking = optional.filter((field) => !current.includes(field));
+  if (lacking.length > 0 && problemOf(yield subscription(...lacking), errors) === undefined) return undefined;
+  // Meta refuses a whole request because of one field.
+  const accepted: string[] = [];
+  for (const field of lacking.length > 1 ? lacking : [])
+    if (problemOf(yield subscription(...accepted, field), errors) === undefined) accepted.push(field);
+  if (accepted.length > 0 || (own !== undefined && fields.every((field) => current.includes(field)))) return undefined;
 
-  const all = [...new Set([...current, ...fields])].join(",");
-  const response = yield graph(settings, path, { json: all ? { subscribed_fields: all } : {} });
+  const response = yield subscription();
   const missing = own === undefined ? "no webhooks" : "only some webhooks";
   return introduced(
     `The app receives ${missing} for this account, and cannot subscribe.`,

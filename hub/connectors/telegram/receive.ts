@@ -74,14 +74,18 @@ function eventsOf(native: unknown, { settings }: Bot): ChannelEvent[] {
 const namesIn = (message: Fields): string[] => Object.keys(message).filter((name) => message[name] !== null);
 
 /** Says who made a post of the business, channel or group itself. Anonymous administrators post as the group. */
-function posterOf(message: Fields, chat: string): Pick<MessageReceived, "postedBy" | "automatic"> {
+function posterOf(message: Fields, chat: string): Pick<MessageReceived, "postedBy" | "automatic" | "isAsChat"> {
   const isByOwner = Boolean(message["business_connection_id"]) && idOf(fieldsOf(message["from"])["id"]) !== chat;
   if (message["is_automatic_forward"] === true || (isByOwner && message["is_from_offline"] === true))
     return { postedBy: "bot", automatic: true };
   if (isByOwner && Boolean(message["sender_business_bot"])) return { postedBy: "bot" };
   const isOwn =
     fieldsOf(message["chat"])["type"] === "channel" || idOf(fieldsOf(message["sender_chat"])["id"]) === chat;
-  return { postedBy: isOwn ? "human" : undefined };
+  // A comment on a post quotes the post's automatic forward, which names the linked channel.
+  const [author, post] = [idOf(fieldsOf(message["sender_chat"])["id"]), fieldsOf(message["reply_to_message"])];
+  const isLinked = post["is_automatic_forward"] === true && idOf(fieldsOf(post["sender_chat"])["id"]) === author;
+  if (isOwn || (author !== undefined && isLinked)) return { postedBy: "human" };
+  return { postedBy: undefined, ...(author !== undefined && { isAsChat: true }) };
 }
 
 /** Returns whether a message names or quotes the bot, or is a direct message to the channel that it serves. */

@@ -12,6 +12,8 @@ linkify.add("www.", {
 
 /** The library's own search needs a space or punctuation before a link, which Chinese and Japanese do not write. */
 const START = /https?:(?=\/\/)|(?<![a-z\d.@/-])www\./gi;
+/** Matches a host without its last label. The library rejects underscores, which the names of some buckets have. */
+const HOST_START = /(?:\/\/|www\.)[\w.-]{1,253}\.(?=[a-z\d])/gi;
 /** A colon or an asterisk at the end belongs to the sentence. */
 const TRAILING = /(?<![:*])[:*]+$/;
 
@@ -21,9 +23,10 @@ const TRAILING = /(?<![:*])[:*]+$/;
  */
 export function bareLinksIn(text: string): BareLink[] {
   const links: BareLink[] = [];
+  const searched = text.replace(HOST_START, (host) => host.replaceAll("_", "x"));
   for (const { index: start, 0: prefix } of text.matchAll(START)) {
     if (start < (links.at(-1)?.end ?? 0)) continue;
-    const length = linkify.testSchemaAt(text, prefix, start + prefix.length);
+    const length = linkify.testSchemaAt(searched, prefix, start + prefix.length);
     if (length === 0) continue;
     const written = text.slice(start, start + prefix.length + length).replace(TRAILING, "");
     links.push({ start, end: start + written.length, url: prefix.endsWith(":") ? written : `https://${written}` });

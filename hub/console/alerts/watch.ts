@@ -11,7 +11,7 @@ import type { Page, PersonInfo } from "../../history/model/schema.ts";
 import { call, request } from "../api.ts";
 import { REFRESH_MS } from "../lists.tsx";
 import { summary } from "../summary.ts";
-import { chatLink, handlingOf, nameOf, prefixOf } from "../text.ts";
+import { chatLink, conversationOf, handlingOf, nameOf, prefixOf } from "../text.ts";
 import { needsOf } from "./needs.ts";
 import { type Alert, raise, withdraw } from "./raise.ts";
 
@@ -56,7 +56,7 @@ async function check(signal: AbortSignal): Promise<void> {
     const key = needs.find((each) => known?.has(each) === false);
     const body = `${handlingOf(person)}\n${last ? prefixOf(last) + summary(last) : ""}`;
     if (key !== undefined && (handledBy === "human" || lastActive >= horizon))
-      alerts.push({ key, tag, title: nameOf(person), body, href: chatLink(name, last?.conversation) });
+      alerts.push({ key, tag, title: nameOf(person), body, href: chatLink(name, conversationOf(person)) });
     for (const each of needs) keys.add(each);
     tags.push(tag);
   }

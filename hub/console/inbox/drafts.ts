@@ -24,6 +24,12 @@ export function draftOf({ name, historyId = "" }: PersonInfo, conversation: stri
   return [() => drafts.value.find(isOwn)?.text ?? "", write];
 }
 
+/** Returns whether the draft of a note is newer than that of a reply. The newest draft is the last. */
+export function isWritingNote({ historyId }: PersonInfo, conversation: string): boolean {
+  const own = drafts.peek().filter((each) => each.historyId === historyId);
+  return own.findLast((each) => [conversation, NOTE_DRAFT].includes(each.conversation))?.conversation === NOTE_DRAFT;
+}
+
 /** Removes the drafts for people who were erased, or whom the token may not read. */
 export async function pruneDrafts(): Promise<void> {
   for (const { name, historyId } of drafts.peek()) {

@@ -14,7 +14,7 @@ import { call } from "../api.ts";
 import { Paged } from "../lists.tsx";
 import { isDeveloper, may } from "../permissions.ts";
 import { summary } from "../summary.ts";
-import { chatLink, isUnsent, nameOf, prefixOf, readable } from "../text.ts";
+import { chatLink, conversationOf, isUnsent, nameOf, prefixOf, readable } from "../text.ts";
 import { MessageSearch } from "./search.tsx";
 
 const TYPING_MS = 200;
@@ -128,7 +128,7 @@ function moveFocus(event: KeyboardEvent): void {
 function Row({ person, isCurrent }: { person: PersonInfo; isCurrent: boolean }): VNode {
   const { name, last, lastActive, waitingSince } = person;
   return (
-    <a href={chatLink(name, last?.conversation)} aria-current={isCurrent || undefined}>
+    <a href={chatLink(name, conversationOf(person))} aria-current={isCurrent || undefined}>
       <Avatar person={person} />
       <b class="line" children={<bdi>{nameOf(person)}</bdi>} />
       <small class="muted">{lastActive !== undefined && <Ago ms={Date.parse(lastActive)} />}</small>

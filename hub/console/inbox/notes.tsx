@@ -2,6 +2,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { Form } from "../../../common/console/parts/form.tsx";
 import { Icon } from "../../../common/console/parts/icon.tsx";
+import { notify } from "../../../common/console/parts/notices.tsx";
 import { type Loaded, useLoad } from "../../../common/console/requests/load.ts";
 import { useSave } from "../../../common/console/requests/save.ts";
 import { SaveNote, Submit } from "../../../common/console/saving.tsx";
@@ -55,6 +56,17 @@ export function NoteBubble(props: { note: Note; mayDeleteAny: boolean; onChange:
   );
 }
 
+/** Keeps a person's notes within reach, however many messages have followed them. */
+export function NoteList({ notes }: { notes: readonly VNode[] }): VNode {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <details class="note-list" onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
+      <summary>{notes.length === 1 ? "1 private note" : `${notes.length} private notes`}</summary>
+      {isOpen && <div class="stack tight" role="group" aria-label="Notes" tabIndex={0} children={notes.toReversed()} />}
+    </details>
+  );
+}
+
 /** This form shares no field and no request with that of replies, so neither can send the other's text. */
 export function NoteForm(props: {
   person: string;
@@ -87,6 +99,10 @@ export function NoteForm(props: {
         aria-describedby="audience"
         dir="auto"
         onKeyDown={(event) => void (isSubmitKey(event) && submit())}
+        onPaste={({ clipboardData: pasted }) => {
+          if (pasted?.files[0] && !pasted.types.includes("text/plain"))
+            notify({ text: "A note can contain only text." });
+        }}
         onInput={(event) => setText(event.currentTarget.value)}
       />
       <div class="row" children={<Submit saving={saving}>Add note</Submit>} />

@@ -1,6 +1,6 @@
 import { signal } from "@preact/signals";
 import type { VNode } from "preact";
-import { useEffect, useRef } from "preact/hooks";
+import { useEffect, useMemo, useRef } from "preact/hooks";
 import { Icon } from "../../../common/console/parts/icon.tsx";
 import { Empty, Page, Tabs } from "../../../common/console/parts/layout.tsx";
 import { clusterTime } from "../../../common/console/requests/clock.ts";
@@ -15,7 +15,7 @@ import { call } from "../api.ts";
 import { author } from "../author.ts";
 import { Paged, REFRESH_MS } from "../lists.tsx";
 import { usePermissions } from "../permissions.ts";
-import { chatLink, handlingOf, isSilenced, nameOf } from "../text.ts";
+import { chatLink, conversationOf, handlingOf, isSilenced, nameOf, waitsOf } from "../text.ts";
 import { PersonDetails } from "./details.tsx";
 import { pruneDrafts } from "./drafts.ts";
 import { Avatar, PeopleList } from "./list.tsx";
@@ -44,6 +44,9 @@ function Person({ name, me }: { name: string; me: string }): VNode {
   useEffect(() => void pruneDrafts(), [person?.historyId]);
   const mayWrite = usePermissions({ person: person?.name ?? name })?.write === true;
   const saving = useSave();
+  /** The newest message of the open conversation that has been on the screen. */
+  const shown = useMemo(() => ({ position: 0 }), [conversation]);
+  const onSeen = (position: number): void => void (shown.position = Math.max(shown.position, position));
   const change = (body: PersonPatch, ...more: PersonPatch[]): void =>
     void saving
       .run(async () => {
@@ -53,7 +56,9 @@ function Person({ name, me }: { name: string; me: string }): VNode {
         // A takeover must also work during an upgrade, while older hubs cannot store the agent.
         const isTooOld = outcome.state === "failed" && outcome.error.code === "CONCORD_MEMBERS_TOO_OLD";
         if (isTooOld && body.heldBy !== undefined) change({ handledBy: "human" }, ...more);
+        else if (isTooOld && body.conversation !== undefined) change({ done: true, seen: shown.position });
         else loaded.reload();
+        if (outcome.state === "failed" && outcome.error.code === "CONCORD_CONDITION_FAILED") showLatest();
         // Move the focus to the heading, because the pressed button disappears.
         if (document.activeElement?.closest(".actions")) heading.current?.focus();
       });
@@ -61,6 +66,8 @@ function Person({ name, me }: { name: string; me: string }): VNode {
   const heading = useRef<HTMLHeadingElement>(null);
   useEffect(() => heading.current?.focus({ preventScroll: true }), []);
   const isHuman = person?.handledBy === "human";
+  const waits = person ? waitsOf(person) : [];
+  const canFinish = waits.length === 0 ? isHuman : waits.includes(conversation) || waits.includes("");
   const isSilent = person !== undefined && isSilenced(person, clusterTime());
   const advice = "This person has no history. Search for their name or number.";
   const empty = <Empty title="No messages" children={<p>{advice}</p>} />;
@@ -87,8 +94,11 @@ function Person({ name, me }: { name: string; me: string }): VNode {
                 children="Hand back"
               />
             )}
-            {mayWrite && (isHuman || person.waitingSince !== undefined) && (
-              <button onClick={() => change({ done: true, seen: person.changed })} children="Mark as done" />
+            {mayWrite && canFinish && conversation !== "" && (
+              <button
+                onClick={() => change({ done: true, conversation, seen: shown.position })}
+                children="Mark as done"
+              />
             )}
             <button aria-label="Details" aria-pressed={showsDetails.value} onClick={toggleDetails}>
               <Icon name="user" />
@@ -102,11 +112,16 @@ function Person({ name, me }: { name: string; me: string }): VNode {
         <Paged<Conversation> path="v1/people/-/conversations" query={query} what="the conversations" empty={empty}>
           {(items) => <ConversationTabs person={name} current={conversation} items={items} info={person} />}
         </Paged>
-        {conversation !== "" && <Thread key={conversation} name={name} conversation={conversation} person={person} />}
+        {conversation !== "" && <Thread key={conversation} {...{ name, conversation, person, onSeen }} />}
       </div>
       {person && showsDetails.value && <PersonDetails person={person} change={mayWrite ? change : undefined} />}
     </section>
   );
+}
+
+function showLatest(): void {
+  setParameters({ message: undefined });
+  document.querySelector(".thread [role=log]")?.scrollTo(0, 0);
 }
 
 function leave({ key, target }: KeyboardEvent): void {
@@ -127,10 +142,10 @@ function ConversationTabs(props: {
     if (current !== "" || info === undefined) return;
     // Releases up to 0.4.0 did not record where a person wrote.
     const guess = items.find(({ last }) => last.account !== undefined || last.role === "user") ?? items[0];
-    setParameters({ person: info.name, conversation: info.conversation ?? guess?.name });
+    setParameters({ person: info.name, conversation: conversationOf(info, info.conversation) ?? guess?.name });
   }, [current, info === undefined]);
   const tabs = items.map(({ name, count }) => ({
-    name: `${visible(name)} (${formatInteger(count)})`,
+    name: `${visible(name)} (${formatInteger(count)})${info && waitsOf(info).includes(name) ? ", waiting" : ""}`,
     href: chatLink(person, name),
     isCurrent: name === current,
   }));

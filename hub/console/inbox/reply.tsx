@@ -56,6 +56,8 @@ export function isSubmitKey(event: KeyboardEvent): boolean {
 
 export function Reply(props: {
   target: Target;
+  /** The person's name, for saved replies. */
+  name: string | undefined;
   audience: [label: string, hint: string];
   rules: ReplyRules;
   draft: DraftText;
@@ -104,7 +106,9 @@ export function Reply(props: {
   };
   const insert = (saved: string, replaced = 0): void => {
     const field = box.current;
-    field?.setRangeText(saved, field.selectionStart - replaced, field.selectionEnd, "end");
+    const { name = "" } = props;
+    const filled = saved.replace(/( ?)\{\{\s*name\s*}}/gi, (_, space: string) => name && space + name);
+    field?.setRangeText(filled, field.selectionStart - replaced, field.selectionEnd, "end");
     setText(field?.value ?? text);
     setCaret(field?.selectionStart ?? 0);
     setBrowsing(false);

@@ -49,7 +49,11 @@ export function useSuggestions(
   // Escape closes the list until the text changes.
   const chosen = after === before ? at : 0;
   const loaded = useReplies(word !== undefined);
-  const found = matching(loaded.data?.items ?? [], word?.slice(1) ?? "").slice(0, SUGGESTIONS);
+  const wanted = word?.slice(1).toLowerCase() ?? "";
+  // Within a sentence, a word such as "/month" is ordinary text unless a name begins with it.
+  const found = matching(loaded.data?.items ?? [], wanted)
+    .filter(({ name }) => word === before.trimStart() || name.toLowerCase().startsWith(wanted))
+    .slice(0, SUGGESTIONS);
   // A path at the end of a sentence is ordinary text, but a mistyped name must not reach the customer.
   const isOpen =
     word !== undefined && chosen >= 0 && (found.length > 0 || word === before || !(loaded.data ?? loaded.error));
@@ -156,6 +160,7 @@ function EditDialog({ old, onClose }: { old: SavedReply; onClose: () => void }):
         <b>Text</b>
         <textarea class="prose" dir="auto" value={text} onInput={(event) => setText(event.currentTarget.value)} />
       </label>
+      <small class="muted">{"{{name}} becomes the customer's name."}</small>
     </ChangeDialog>
   );
 }

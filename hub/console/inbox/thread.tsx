@@ -1,34 +1,54 @@
 import type { VNode } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import { Loading } from "../../../common/console/loading.tsx";
 import { Segments } from "../../../common/console/parts/form.tsx";
 import { useLoad } from "../../../common/console/requests/load.ts";
 import { parameter, setParameters } from "../../../common/console/route.ts";
 import { visible } from "../../../common/console/text/bytes.ts";
-import type { PersonInfo, ReplyRules } from "../../history/model/schema.ts";
+import { audienceOf } from "../../history/model/conversation/audience.ts";
+import type { ConversationInfo, PersonInfo, ReplyRules } from "../../history/model/schema.ts";
 import { call } from "../api.ts";
 import { Messages, useChat } from "../chat.tsx";
 import { isStaff, may, usePermissions } from "../permissions.ts";
-import { audienceOf } from "./audience.ts";
-import { draftOf, NOTE_DRAFT } from "./drafts.ts";
+import { labelsOf } from "./audience.ts";
+import { draftOf, isWritingNote, NOTE_DRAFT } from "./drafts.ts";
 import { FailedTurn } from "./failed-turn.tsx";
-import { NoteBubble, NoteForm, useNotes } from "./notes.tsx";
+import { NoteBubble, NoteForm, NoteList, useNotes } from "./notes.tsx";
 import { Reply } from "./reply.tsx";
 import { TemplateDialog } from "./template.tsx";
 
 const RULES = "v1/accounts/-/reply-rules";
+const CONVERSATION = "v1/people/-/conversations/-";
 const RULES_REFRESH_MS = 15_000;
 
 /** Shows a conversation with the person's notes, and the box for replies and notes. */
-export function Thread(props: { name: string; conversation: string; person: PersonInfo | undefined }): VNode {
-  const { name, conversation, person } = props;
+export function Thread(props: {
+  name: string;
+  conversation: string;
+  person: PersonInfo | undefined;
+  onSeen: (position: number) => void;
+}): VNode {
+  const { name, conversation, person, onSeen } = props;
   const found = Number(parameter("message")) || undefined;
   const [chat, notes] = [useChat(name, conversation, found), useNotes(name)];
   const [isChoosing, setChoosing] = useState(false);
-  const [chosenMode, setMode] = useState<"reply" | "note">("reply");
+  const wasNote = useMemo(() => person !== undefined && isWritingNote(person, conversation), [person?.historyId]);
+  const [chosenMode = wasNote ? "note" : "reply", setMode] = useState<"reply" | "note">();
   const messages = chat.data?.messages ?? [];
-  // A copy from a group has the group's address, and a reply to the person must not go there.
-  const { account, address: to } = messages.findLast((each) => each.address && !each.group) ?? {};
+  const facts = useLoad(
+    (signal) =>
+      call<ConversationInfo>("GET", CONVERSATION, {
+        query: { person: name, name: conversation, audience: "true" },
+        signal,
+      }),
+    [name, conversation],
+    RULES_REFRESH_MS,
+  );
+  useEffect(() => facts.reload(), [messages.at(-1)?.id]);
+  // During an upgrade, the hub that has the history may not be able to tell.
+  const isTooOld = facts.error?.code === "CONCORD_MEMBERS_TOO_OLD";
+  const audience = isTooOld ? audienceOf(messages.toReversed()) : facts.data?.audience;
+  const { account, address: to } = audience ?? {};
   const target = { person: name, conversation, account, to };
   const allowed = usePermissions({ person: person?.name ?? name, ...(account !== undefined && { account }) });
   const mayReply = (account === undefined ? allowed?.write : allowed?.send) === true;
@@ -52,7 +72,7 @@ export function Thread(props: { name: string; conversation: string; person: Pers
     setMode(mode);
     requestAnimationFrame(() => document.querySelector<HTMLElement>(".reply textarea")?.focus());
   };
-  const hasRules = allowed !== undefined && (rules.data ?? rules.error) !== undefined;
+  const hasRules = audience !== undefined && allowed !== undefined && (rules.data ?? rules.error) !== undefined;
   const box = (info: PersonInfo): VNode => {
     const [replyDraft, noteDraft] = [draftOf(info, conversation), draftOf(info, NOTE_DRAFT)];
     const modes = [
@@ -75,7 +95,8 @@ export function Thread(props: { name: string; conversation: string; person: Pers
         )}
         <Reply
           {...{ target, onTemplate }}
-          audience={audienceOf(messages, info.conversation === conversation, account, to)}
+          name={info.displayName}
+          audience={labelsOf(audience ?? { kind: "nobody" })}
           rules={rules.data ?? {}}
           draft={replyDraft}
           isShown={!isNote && mayReply && hasRules}
@@ -93,12 +114,16 @@ export function Thread(props: { name: string; conversation: string; person: Pers
   }));
   return (
     <>
+      {extras.length > 0 && <NoteList notes={extras.map(({ node }) => node)} />}
       <Messages
-        {...{ chat, found, extras, onTemplate }}
+        {...{ chat, found, extras, onTemplate, onSeen }}
         isComplete={hasRules && person !== undefined}
         empty="This conversation has no messages."
         mayCancel={mayReply}
       />
+      {audience === undefined && facts.error && (
+        <Loading loaded={facts} what="the conversation" children={() => null} />
+      )}
       {notes.error?.retryable === true && <Loading loaded={notes} what="the notes" children={() => null} />}
       {person?.waitingSince !== undefined && (person.handledBy !== "human" || person.handoverReason === "failed") && (
         <FailedTurn person={person.name} since={person.waitingSince} />

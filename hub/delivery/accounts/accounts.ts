@@ -28,6 +28,7 @@ export interface ActiveAccount extends Account<Record<string, unknown>> {
   /** Both are in the form of `plainWords`. */
   readonly optOutWords: ReadonlySet<string>;
   readonly optInWords: ReadonlySet<string>;
+  readonly detectsGreetings: boolean;
   /** Removes the account's secrets from a text that came from its channel. */
   redact(text: string): string;
 }
@@ -140,6 +141,7 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
       settings,
       hookSecret,
       overrides,
+      detectsGreetings: given.detectGreetings !== false,
       optOutWords: wordsIn(optOutWords),
       optInWords: wordsIn(optInWords),
       hookUrl: publicUrl === undefined ? undefined : `${publicUrl.replace(/\/$/, "")}/v1/hooks/${name}`,

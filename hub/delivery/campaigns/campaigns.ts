@@ -42,6 +42,8 @@ const RETRYABLE: readonly string[] = FAILURE_REASONS.filter((reason) => reason !
 interface Retried extends Failed {
   /** A later time before which the message must not be sent. An owner of 0.3.0 ignores it. */
   readonly notBeforeMs?: number | undefined;
+  /** Retries the message only if its error has paused the campaign. */
+  readonly isForResume?: true;
 }
 
 interface Sync {
@@ -114,11 +116,13 @@ export class Campaigns {
   async setState(name: string, state: Campaign["state"]): Promise<CampaignInfo> {
     const { campaigns, engine } = this.#context;
     const id = campaigns.idOf(name);
-    await this.#require(name);
+    // The messages whose receipts have caused the pause go first, so that a repeat after a crash finds them too.
+    if ((await this.#require(name)).pausedBecause !== undefined && state === "active") await this.retry(name, {}, true);
     await campaigns.change(id, (old) => {
       if (old === undefined || (old.state === state && !campaigns.isHeld(id))) return old;
       checkNotCancelled(old);
-      return { ...old, state, ...(state === "active" && { resumedMs: Date.now(), restoredAt: engine.restoredAt }) };
+      const { pausedBecause: _, ...kept } = old;
+      return { ...kept, state, ...(state === "active" && { resumedMs: Date.now(), restoredAt: engine.restoredAt }) };
     });
     await this.#sync(id);
     for (const endMs = performance.now() + CANCELLING_MS; ;) {
@@ -173,7 +177,7 @@ export class Campaigns {
   }
 
   /** Queues failed messages again. It is safe to repeat, because it changes only messages that are still failed. */
-  async retry(name: string, given: unknown = {}): Promise<RetryReport> {
+  async retry(name: string, given: unknown = {}, isForResume = false): Promise<RetryReport> {
     const { campaigns, store, checkpointAll } = this.#context;
     const { reasons = RETRYABLE.filter((reason) => reason !== "opted_out") } = checked("request", CampaignRetry, given);
     checkNotCancelled(await this.#require(name));
@@ -187,7 +191,7 @@ export class Campaigns {
     const retryOne = async (failed: Failed): Promise<void> => {
       const allowedMs = failed.reason === "held_back" ? (await this.ledger.failedMsOf(failed)) + HELD_BACK_MS : 0;
       const notBeforeMs = allowedMs > Date.now() ? allowedMs : undefined;
-      const done = this.#retry(failed.pseudonym, { ...failed, notBeforeMs });
+      const done = this.#retry(failed.pseudonym, { ...failed, notBeforeMs, ...(isForResume && { isForResume }) });
       const result = await done.catch(leavingOut(this.#context, missing, failed.pseudonym));
       if (result) retried += 1;
       if (result === "delayed") delayed += 1;
@@ -236,13 +240,15 @@ export class Campaigns {
     throw new ConcordError("CONCORD_NOT_FOUND", message);
   }
 
-  async #infoOf({ name, created, accounts }: Campaign): Promise<CampaignInfo> {
+  async #infoOf({ name, created, accounts, pausedBecause }: Campaign): Promise<CampaignInfo> {
     const id = this.#context.campaigns.idOf(name);
     const state = this.#context.campaigns.stateOf(id);
     const { accepted = 0, sent = 0, ...failures } = (await this.ledger.total(id)).counts;
     const reasons = Object.entries(failures).filter(([, count]) => count > 0);
     const failed = reasons.reduce((sum, [, count]) => sum + count, 0);
-    return { name, state, created, accounts, counts: { accepted, sent, failed }, reasons: Object.fromEntries(reasons) };
+    const counts = { accepted, sent, failed };
+    const pause = state === "paused" && pausedBecause !== undefined && { pausedBecause };
+    return { name, state, ...pause, created, accounts, counts, reasons: Object.fromEntries(reasons) };
   }
 }
 
@@ -254,7 +260,7 @@ async function retry(context: Context, person: Person, failed: Retried): Promise
   const { error, channelId: _, sent: __, ...message } = messageOf(row);
   const { campaign = "", account = "", channelIds } = message;
   // A restore of the store can undo the cancellation of a campaign, but not that of its messages.
-  if (isCancellation(error)) return false;
+  if (isCancellation(error) || (failed.isForResume === true && error?.pausedCampaign !== true)) return false;
   // The person may have some parts of a split message already.
   if (error?.reason !== failed.reason || channelIds !== undefined || !context.accounts.find(account)) return false;
   // A caller who may not send has edited the message in the history.

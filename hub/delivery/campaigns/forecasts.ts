@@ -9,6 +9,7 @@ import type { Outbox } from "../send/outbox.ts";
 import { recipientOf } from "../send/requests.ts";
 import { type Blockable, isBlocked, isBlockedElsewhere } from "../send/recipient.ts";
 import { lastReceived } from "../send/typing.ts";
+import { dailyLimitsOf } from "./daily-limits.ts";
 
 type Outcome = SendForecast["outcomes"][number];
 
@@ -61,6 +62,10 @@ export class Forecasts {
       const outcome = await this.#outcomeOf(engine.pseudonymOf(name), question);
       return outcome === "known" || mayRead(name) ? outcome : "unchecked";
     });
+  }
+
+  limitsOf(accounts: readonly string[]): ReturnType<typeof dailyLimitsOf> {
+    return dailyLimitsOf(this.#context, accounts);
   }
 
   /** Returns what the channel accepts as an agent's reply. The window reveals when the person last wrote. */

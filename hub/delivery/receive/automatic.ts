@@ -1,7 +1,8 @@
-import { authorOf, messageOf, newestRows, type Person } from "../../history/internal.ts";
+import { authorOf, type Message, messageOf, newestRows, type Person } from "../../history/internal.ts";
 import { REFLEX_MS, ROUNDING_MS } from "../times.ts";
 
 const SEARCHED_ROWS = 20;
+const DISCUSSION_ROWS = 2000;
 
 /**
  * Returns whether a reply from the channel's own app is the first response to a message, and came too soon to be typed.
@@ -15,6 +16,24 @@ export async function isInstantReply(person: Person, conversation: string, timeM
     const [author, beforeMs] = [authorOf(message), Date.parse(message.time)];
     if (author !== "automatic" && beforeMs <= latestMs) return author === "customer" && timeMs - beforeMs < REFLEX_MS;
     if ((searched += 1) === SEARCHED_ROWS) break;
+  }
+  return false;
+}
+
+/**
+ * Returns whether a message's sender is the channel whose posts its group discusses. Members can write as their own
+ * channels too, but only the linked one has its posts forwarded automatically.
+ */
+export async function isLinkedChannel(
+  person: Person,
+  conversation: string,
+  { sender }: Pick<Message, "sender">,
+): Promise<boolean> {
+  let searched = 0;
+  for await (const row of newestRows(person, person.tail.changed, conversation, [])) {
+    const message = messageOf(row);
+    if (message.automatic === true && message.sender !== undefined) return message.sender === sender;
+    if ((searched += 1) === DISCUSSION_ROWS) break;
   }
   return false;
 }

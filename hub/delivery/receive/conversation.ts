@@ -39,7 +39,7 @@ import { commitProgress, commitStep, type Progress, rankOf } from "../progress.t
 import { type Reference, referenceTo, roundOf } from "../reference.ts";
 import { failureOf } from "../send/calls.ts";
 import { type Content, isName, OVERFLOW_FILE, storable, timeOf } from "../storable.ts";
-import { isInstantReply } from "./automatic.ts";
+import { isInstantReply, isLinkedChannel } from "./automatic.ts";
 import { isUnplaced, updateTypeOf } from "./sync.ts";
 
 /** Bounds the search for the messages that a receipt with a time covers. */
@@ -139,7 +139,8 @@ export class Conversation {
   /** Applies a receipt. Returns whether it has certainly matched all of its messages. */
   async #receipt(receipt: Receipt, reference: Reference | undefined): Promise<boolean> {
     const { status, id, channelId, upToMs, timeMs } = receipt;
-    const progress = { status, error: receipt.error && failureOf(receipt.error, this.#account) };
+    const error = receipt.error && failureOf(receipt.error, this.#account);
+    const progress = { status, error, time: timeMs === undefined ? undefined : timeOf(timeMs) };
     if (upToMs !== undefined) for (const row of await this.#sentUpTo(upToMs, status)) this.#advance(row, progress);
     const named = reference
       ? await this.#referenced(reference)
@@ -154,14 +155,16 @@ export class Conversation {
     // Any part can fail a message, but only the last part confirms that all of it has arrived.
     const isLastPart =
       named !== undefined || (row.status !== "accepted" && messageOf(row).channelId === (channelId ?? id));
+    const concernsAll = receipt.concernsAll === true || receipt.problem !== undefined;
+    if (error && concernsAll && messageOf(row).autoPause === true) progress.error = { ...error, pausedCampaign: true };
     if (isLastPart || status === "failed") this.#advance(row, { ...progress, channelId }, timeMs);
     else this.receipts.push({ message: messageOf(row), channelId: status === "sent" ? undefined : channelId });
     return upToMs === undefined;
   }
 
-  #advance(row: Row, { status, error, channelId }: Progress, timeMs?: number): void {
+  #advance(row: Row, { status, error, channelId, time }: Progress, timeMs?: number): void {
     if (row.conversation !== this.#account.name || rankOf(row.status) < 0) return;
-    const news = { status, error, channelId: isName(channelId) ? channelId : undefined, sent: timeOf(timeMs) };
+    const news = { status, error, time, channelId: isName(channelId) ? channelId : undefined, sent: timeOf(timeMs) };
     const message = commitProgress(this.#person, row, news);
     this.receipts.push({ message, channelId: status === "sent" ? undefined : channelId });
   }
@@ -213,7 +216,7 @@ export class Conversation {
     event: MessageReceived | MessageEdited | MessageDeleted,
   ): Promise<void> {
     const { address, channelId, timeMs, synced } = event;
-    const { key = channelId, replyTo, quote, status } = event as Partial<MessageReceived>;
+    const { key = channelId, replyTo, quote, status, standby, isAsChat } = event as Partial<MessageReceived>;
     const first = await this.#placeFor(address, key);
     const known = first.row ?? (event.kind === "message" && key === channelId ? await this.#find(key) : undefined);
     const replaced = known !== undefined && event.kind === "message" && supersedes(event, known) ? known : undefined;
@@ -236,17 +239,21 @@ export class Conversation {
       ...(quoted && { replyTo: quoted.id }),
       // Only live messages are `received`, so that synced ones never start a turn.
       ...(synced && { synced, status: status ?? "complete" }),
+      ...(standby && { standby, status: "complete" }),
       ...(synced && status === "failed" && { error: { reason: "channel" } }),
     };
     if (
       type === "sent" &&
       input.postedBy === "human" &&
+      this.#account.detectsGreetings &&
       (await isInstantReply(this.#person, this.#account.name, Date.parse(time)))
     )
       Object.assign(input, { postedBy: "bot", automatic: true });
+    if (isAsChat && input.postedBy === undefined && (await isLinkedChannel(this.#person, this.#account.name, input)))
+      input.postedBy = "human";
     // Store the content as a new message, because an application may have replied to the placeholder under its id.
     if (row === undefined && type === "received" && synced !== true) await this.#obey(input, event);
-    if (row === undefined) this.#commit(synced && type !== "deleted" ? "stored" : type, id, input);
+    if (row === undefined) this.#commit((synced ?? standby) && type !== "deleted" ? "stored" : type, id, input);
     if (replaced !== undefined) commitDeletion(this.#person, replaced);
   }
 

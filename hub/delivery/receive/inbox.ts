@@ -16,6 +16,7 @@ import { Conversation } from "./conversation.ts";
 import { LazyHook } from "./lazy-hook.ts";
 import { type Outcome, SKIPPED } from "../queue/queue.ts";
 import { parseReference, type Reference } from "../reference.ts";
+import { pauseCampaignOf } from "../send/auto-pause.ts";
 import type { Call, Sender } from "../send/sender.ts";
 import { anonymous, SAME_DIGITS } from "../anonymous.ts";
 import { SetAside } from "./set-aside.ts";
@@ -138,8 +139,14 @@ export class Inbox {
   }
 
   /** Resolves when the events are durable. */
-  async ingest(account: ActiveAccount, { events, requests = [] }: Received): Promise<void> {
+  async ingest(account: ActiveAccount, { events: given, requests = [] }: Received): Promise<void> {
     const { engine, http, signal } = this.#context;
+    // An older hub would let a bot answer such a message, so it gets a notice, as it has always stored.
+    const events = given.map((each): ChannelEvent =>
+      each.kind === "message" && each.standby === true && !engine.hubs.supports("standby")
+        ? { ...each, kind: "notice", native: each.native }
+        : each,
+    );
     const startedMs = performance.now();
     const [event, another] = events;
     const isSingle = another === undefined && event !== undefined && event.synced !== true;
@@ -272,6 +279,12 @@ export class Inbox {
     for (const { message, channelId } of receipts) {
       if (channelId !== undefined) queues.get(`send/${account.name}`).release(lane, channelId);
       const { status, error, traceparent } = message;
+      if (error?.pausedCampaign === true)
+        await pauseCampaignOf(
+          this.#context,
+          message,
+          anonymous(problemIn(routed) ?? error.detail ?? error.reason, message),
+        );
       const result = status === "failed" ? "failed" : "ok";
       const { reason, code } = error ?? {};
       DELIVERIES.publish({ step: "receipt", target: account.name, durationMs: 0, traceparent, result, reason, code });
@@ -392,3 +405,6 @@ function translated(translate: () => Received, hook: Hook): Received {
     }
   }
 }
+
+const problemIn = (routed: readonly { readonly event: ChannelEvent }[]): string | undefined =>
+  routed.map(({ event }) => (event.kind === "receipt" ? event.problem : undefined)).find(Boolean);

@@ -8,7 +8,7 @@ import { type StorageOptions, type Stored, Table } from "./table.ts";
 export const CAMPAIGNS_FOR_ACCOUNT = 1000;
 const DAY_MS = 86_400_000;
 
-export interface Campaign extends Pick<CampaignInfo, "name" | "state" | "created" | "accounts"> {
+export interface Campaign extends Pick<CampaignInfo, "name" | "state" | "created" | "accounts" | "pausedBecause"> {
   /** The time at which a message was last added or retried, to within a day. */
   readonly usedMs: number;
   readonly resumedMs?: number;

@@ -22,6 +22,7 @@ import { type Outcome, SKIPPED } from "../queue/queue.ts";
 import { isParked } from "../queue/shelves.ts";
 import { anonymous } from "../anonymous.ts";
 import { DELIVERIES } from "../telemetry.ts";
+import { pauseCampaignOf } from "./auto-pause.ts";
 import { callChannel, failureOf, isRefusal, limitsOf, outgoingOf, persistently } from "./calls.ts";
 import { Cancels, dueMsOf, isCancellation, reportOf } from "./cancels.ts";
 import { Changes, isChange, noteLateId } from "./changes.ts";
@@ -220,6 +221,15 @@ export class Sender {
       durationMs,
       waitedMs,
     } as const;
+    const concernsAll =
+      response.result === "rejected"
+        ? response.concernsAll
+        : response.result === "retry" && response.cause === "attention";
+    if (concernsAll === true && message.autoPause === true && response.result !== "sent") {
+      // The message goes back to its shelf, where it does not expire.
+      await pauseCampaignOf(context, message, anonymous(account.redact(response.detail ?? "No description"), message));
+      if (response.result === "rejected") return { result: "skipped", more: true };
+    }
     if (response.result === "retry") {
       DELIVERIES.publish({ ...report, result: "retry", reason: response.cause, code: response.code });
       return { ...response, detail: anonymous(account.redact(response.detail), message) };

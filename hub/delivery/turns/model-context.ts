@@ -264,3 +264,20 @@ async function loadContext(
   if (items[0]?.role !== "user") items.unshift({ role: "user", text: "[no new message]" });
   return { items: items.reverse() };
 }
+
+/** Returns a context that begins with the user, and whose roles alternate. Such templates also reject system messages. */
+export function alternating({ items }: TurnContext): TurnContext {
+  const joined: TurnContext["items"] = [];
+  for (const item of items.filter(({ role }) => role !== "system")) {
+    // A campaign's message can come first, and the model must know what the person is responding to.
+    if (joined.length === 0 && item.role !== "user") joined.push({ role: "user", text: "[no earlier message]" });
+    const last = joined.at(-1);
+    if (last?.role !== item.role) joined.push({ ...item });
+    else {
+      last.text += `\n\n${item.text}`;
+      if (item.pictures) last.pictures = [...(last.pictures ?? []), ...item.pictures];
+      if (item.documents) last.documents = [...(last.documents ?? []), ...item.documents];
+    }
+  }
+  return { items: joined };
+}

@@ -30,7 +30,7 @@ import { askedAt, startsTurn } from "./grouping.ts";
 import { isAbout, laneFor, lanesOf, topicOf } from "../queue/turn-lanes.ts";
 import { type Lease, lostLease, partitionIn, type Terms } from "./lease.ts";
 import { type LeaseHooks, Leases } from "./leases.ts";
-import { contextOf, type Selected, selectMessages, withLinked } from "./model-context.ts";
+import { alternating, contextOf, type Selected, selectMessages, withLinked } from "./model-context.ts";
 import { noteRejection } from "./rejected-pictures.ts";
 import { storeReply } from "./replies.ts";
 import { FALLBACK_SLOT, spanIn } from "./reply-ids.ts";
@@ -184,6 +184,7 @@ export class Turns implements PulledStep, Answerers {
       linked,
       pictures = true,
       documents,
+      alternate,
       lease,
       limit = DEFAULT_CONTEXT,
     } = checked("request", schema.ContextRequest, given);
@@ -195,7 +196,8 @@ export class Turns implements PulledStep, Answerers {
         if (isUnreadable(error)) await this.#excuse(partition, { name, lease }).catch(ignore);
         throw error;
       });
-    return contextOf(this.#context, selected, pictures, documents);
+    const context = await contextOf(this.#context, selected, pictures, documents);
+    return alternate === true ? alternating(context) : context;
   }
 
   placeOf({ name, types, rules }: Endpoint, item: FeedItem): Pick<Task, "lane" | "topic"> | undefined {

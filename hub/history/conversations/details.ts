@@ -1,18 +1,26 @@
 import { mapInParallel } from "../../../common/concurrency.ts";
 import { invalidArgument } from "../../../common/errors.ts";
 import type { Hubs } from "../../cluster/hubs.ts";
+import { personSlice } from "../../load/time-slices.ts";
+import { audienceOf, isAddressed, isTelling } from "../model/conversation/audience.ts";
 import type { Acting, ConversationAction, DetailsBackend } from "../model/backend.ts";
 import { type Details, patchedDetails } from "../model/conversation/details.ts";
 import { checked, checkedName, tooLarge } from "../model/input.ts";
 import { LIMITS } from "../model/limits.ts";
-import { isLive, messageOf } from "../model/row.ts";
-import { type ConversationInfo, ConversationPatch, type MemberList } from "../model/schema.ts";
+import { isLive, isPersonsOwn, messageOf } from "../model/row.ts";
+import {
+  type Audience,
+  type ConversationInfo,
+  ConversationPatch,
+  type MemberList,
+  type Message,
+} from "../model/schema.ts";
 import { unknownMessage } from "../model/visibility.ts";
 import { stopAnswers } from "../partition/conversation/answers.ts";
 import { commitDetails, describe, findDetails, type Stored } from "../partition/conversation/details.ts";
 import { checkNoDotSegments, notMember } from "../partition/own-messages.ts";
 import type { Person } from "../partition/person.ts";
-import { findRow } from "../partition/reads.ts";
+import { findRow, newestRows } from "../partition/reads.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
 import { choose, regenerate } from "../partition/conversation/versions.ts";
 import { keyForWriting } from "../partition/writes.ts";
@@ -41,6 +49,7 @@ export class Conversations implements DetailsBackend {
   readonly #hubs: Hubs;
   readonly #pseudonymOf: (name: string) => string;
   readonly #get: ForPerson<string, ConversationInfo>;
+  readonly #audience: ForPerson<string, Audience>;
   readonly #update: ForPerson<Update, ConversationInfo>;
   readonly #act: ForPerson<Action, ConversationInfo>;
   readonly #membership: ForPerson<string, Membership>;
@@ -51,6 +60,7 @@ export class Conversations implements DetailsBackend {
     this.#get = runner.defineRead("getConversation", async (person, name: string) =>
       describe(person, await findDetails(person, name)),
     );
+    this.#audience = runner.defineRead("audience", findAudience);
     this.#update = runner.defineWrite("updateConversation", async (person, request: Update) =>
       describe(person, await update(person, request)),
     );
@@ -73,6 +83,11 @@ export class Conversations implements DetailsBackend {
     checkedName("conversation", conversation);
     // No conversation has details until every hub can read them.
     return this.#hubs.supports("details") ? this.#get(pseudonym, conversation) : { name: conversation, changed: 0 };
+  }
+
+  async audience(name: string, conversation: string): Promise<Audience> {
+    this.#hubs.require("audience");
+    return this.#audience(this.#pseudonymOf(name), checkedName("conversation", conversation));
   }
 
   async update(name: string, conversation: string, given: unknown, by: Acting = {}): Promise<ConversationInfo> {
@@ -119,6 +134,18 @@ export class Conversations implements DetailsBackend {
     });
     return { items };
   }
+}
+
+async function findAudience(person: Person, conversation: string): Promise<Audience> {
+  const found: Message[] = [];
+  for await (const row of newestRows(person, person.tail.changed, conversation)) {
+    const message = messageOf(row);
+    if ([isAddressed, isTelling].some((is) => is(message) && !found.some(is))) found.push(message);
+    // The application can append any role to a channel's conversation, but the person cannot post there.
+    if (isPersonsOwn(row) || (found.some(isAddressed) && found.some(isTelling))) break;
+    await personSlice(person.pseudonym);
+  }
+  return audienceOf(found);
 }
 
 async function update(person: Person, { name, conversation, patch, caller, isByPerson }: Update): Promise<Stored> {

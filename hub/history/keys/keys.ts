@@ -65,8 +65,14 @@ export interface Activity {
   waiting?: Stamp | undefined;
   /** The message that started the person's wait for a human. It applies while a human handles them. */
   asked?: Stamp | undefined;
-  /** The person's newest message. Only a reply in its conversation, or one through a channel, can reach them. */
-  question?: { readonly position: number; readonly conversation: string; readonly isInChat: boolean } | undefined;
+  /** The person's newest message. `digest` is the length and the CRC-32 of its text. */
+  question?: (Place & { readonly position: number; readonly digest?: readonly [number, number] }) | undefined;
+  /** The newest message that the person has written themselves, while `question` is one that was appended elsewhere. */
+  own?: Activity["question"];
+  /** The wait of each conversation, unless only that of `question` has one. */
+  waits?: readonly Wait[] | undefined;
+  /** Set once the person has messages in more than one conversation. */
+  hasSeveral?: true;
   /** An agent's newest reply. */
   agentReply?: (Stamp & { readonly conversation: string }) | undefined;
   /** The position of a human's latest reply. It is recorded only while the handling has `askedMs`. */
@@ -76,6 +82,18 @@ export interface Activity {
    * any. It is valid only as of `changed`.
    */
   number?: { readonly address?: string; readonly isInternational: boolean; readonly changed: number } | undefined;
+}
+
+/** Where a person has written. `isOwn` marks a post with their own token. */
+interface Place {
+  readonly conversation: string;
+  readonly isInChat: boolean;
+  readonly isOwn?: true;
+}
+
+/** The wait in one conversation. Releases up to 0.4.0 did not record its place. */
+export interface Wait extends Pick<Activity, "waiting" | "asked"> {
+  place: Place | undefined;
 }
 
 /** One side of a link. It names the other history, and is valid only if that history links back. */
@@ -112,6 +130,8 @@ export interface Handling {
   readonly askedMs?: number | undefined;
   /** The messages up to this change need no reply. */
   readonly doneAt?: number | undefined;
+  /** The same for single conversations that were marked as done since. */
+  readonly doneIn?: readonly (readonly [conversation: string, changed: number])[] | undefined;
   /** The person's last change at that time. `step` counts the handlings since that change, from 1. */
   readonly changed: number;
   readonly step: number;

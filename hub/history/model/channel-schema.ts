@@ -169,6 +169,7 @@ export const Failure = Type.Object({
   reason: Type.Enum(FAILURE_REASONS, { description: "Why the message was not delivered." }),
   code: optional(text("The channel's error code.")),
   detail: optional(text("The channel's description, or the last problem before the message expired.")),
+  pausedCampaign: optional(Type.Boolean({ description: "The error has paused the campaign. A resume retries it." })),
   mayHaveArrived: optional(
     Type.Boolean({ description: "An earlier attempt may have delivered the message, or a part of it." }),
   ),

@@ -3,7 +3,15 @@ import type { PersonInfo } from "./schema.ts";
 
 // Hides what a person's token may not see. An item outside its conversations gets the error of one that does not exist.
 
-const INTERNAL = ["attributes", "heldBy", "handoverReason", "conversation", "lastAgentReply", "silentUntil"];
+const INTERNAL = [
+  "attributes",
+  "heldBy",
+  "handoverReason",
+  "conversation",
+  "waitingIn",
+  "lastAgentReply",
+  "silentUntil",
+];
 
 /** Removes the fields that only staff may see. */
 export const withoutInternals = (info: PersonInfo): PersonInfo =>

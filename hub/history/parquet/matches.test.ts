@@ -38,3 +38,12 @@ test("the excerpt of a long text is short, and has no half characters", () => {
   )!;
   expect([before, match, after]).toEqual([`…${"😀".repeat(19)} `, "needle", ` ${"😀".repeat(59)}…`]);
 });
+
+test.each([
+  ["DE89370400440532013000", "To DE89 3704 0044\n0532 0130 00, please", true],
+  ["15555550101", "Call +1 555-555.0101", true],
+  ["1017", "Order 10 17", false],
+])("a search for %s in %j has a match: %s", (query, text, isFound) => {
+  const search = new TextSearch(query);
+  expect(search.mayMatch(JSON.stringify({ text })) && search.excerptOf(text) !== undefined).toBe(isFound);
+});

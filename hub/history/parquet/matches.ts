@@ -11,6 +11,8 @@ import { blocksTouching, bytesOf, damageOf, linesOf, type Select, type Selected,
 
 /** The number of matches that are kept for each person. */
 export const MATCHES_MAX = 5;
+/** People write a number with six or more digits in groups, such as that of a bank account or a phone. */
+const GROUPED = /^[a-z]*(\d[a-z]*){6,}$/;
 const BEFORE_CHARACTERS = 40;
 const AFTER_CHARACTERS = 120;
 
@@ -78,10 +80,10 @@ function searchableText(message: Message): string {
 
 /**
  * A text matches if it contains every term of the query, apart from letter case and accents. The punctuation within a
- * term is optional, so `ORD-1017` also finds `ORD1017` and `ord 1017`.
+ * term is optional, so `ORD-1017` also finds `ORD1017` and `ord 1017`. A long number is also found in groups.
  */
 export class TextSearch {
-  readonly #words: readonly string[];
+  readonly #words: readonly RegExp[];
   readonly #terms: readonly RegExp[];
 
   constructor(query: string) {
@@ -89,9 +91,13 @@ export class TextSearch {
       .split(/\s+/)
       .map(wordsIn)
       .filter((words) => words.length > 0);
-    this.#words = terms.flat();
     // A word has no character with a meaning in patterns.
-    this.#terms = terms.map((words) => new RegExp(words.join(String.raw`[^\p{L}\p{N}\p{So}]{0,3}`), "u"));
+    const patternOf = (word: string, gap: string): string => (GROUPED.test(word) ? Array.from(word).join(gap) : word);
+    this.#words = terms.flat().map((word) => new RegExp(patternOf(word, String.raw`(?:[\s./-]|\\[nrt]){0,8}`)));
+    this.#terms = terms.map(
+      (words) =>
+        new RegExp(words.map((word) => patternOf(word, "[ ./-]?")).join(String.raw`[^\p{L}\p{N}\p{So}]{0,3}`), "u"),
+    );
   }
 
   /** A query without words matches nothing. */
@@ -102,7 +108,7 @@ export class TextSearch {
   /** Returns false only if no part of a text matches, even if that part is a string in JSON. */
   mayMatch(text: string): boolean {
     const plain = folded(text);
-    return !this.isEmpty && this.#words.every((word) => plain.includes(word));
+    return !this.isEmpty && this.#words.every((word) => word.test(plain));
   }
 
   /** Returns the text around the first term, or undefined if the text does not match. */

@@ -1,9 +1,21 @@
 import { truncateText } from "../../../common/text/truncate.ts";
-import type { Activity, PersonKey, Stamp } from "../keys/keys.ts";
-import { authorOf, isPlanned } from "../model/author.ts";
+import type { Activity, PersonKey, Stamp, Wait } from "../keys/keys.ts";
+import { authorOf, isPlanned, isTurnReply } from "../model/author.ts";
 import { LIMITS } from "../model/limits.ts";
-import { isLive } from "../model/row.ts";
+import { isLive, isPersonsOwn } from "../model/row.ts";
 import type { Message } from "../model/schema.ts";
+import {
+  doneAtOf,
+  handoverOf,
+  isAppended,
+  ownQuestionOf,
+  placeOf,
+  questionOf,
+  reaches,
+  repeats,
+  setWaits,
+  waitsOf,
+} from "./conversation/waits.ts";
 import type { Change } from "./tail.ts";
 
 // Computes `Activity` from a history's messages (ADR 40). A new message is added in constant time. A change such as a
@@ -31,37 +43,15 @@ export function sideOf(message: Message): "person" | "reply" | undefined {
   return direction !== undefined || role === "assistant" ? "reply" : undefined;
 }
 
-export const questionOf = ({ position, conversation, account }: Message): Activity["question"] => ({
-  position,
-  conversation,
-  isInChat: account === undefined,
-});
-
-/** Returns whether a reply can reach a person. One without an account appears only in its own web chat. */
-export const reaches = ({ account, conversation }: Message, question: Activity["question"]): boolean =>
-  account !== undefined || question === undefined || (question.isInChat && question.conversation === conversation);
-
-export const handoverOf = ({ profile }: PersonKey): number =>
-  profile.handledBy === "human" ? (profile.handledSince ?? 0) : Infinity;
-
-const doneAtOf = ({ profile }: PersonKey): number => profile.handling?.doneAt ?? 0;
-
 /**
- * Returns when a person began to wait for a reply. It checks `done`, which the activity reflects only after the next
- * message.
+ * Returns whether a reply ends the wait for a human. After a handover, an unknown author or another app is taken for a
+ * help desk.
  */
-export function waitOf(key: PersonKey, { asked, waiting, active, answered = 0 }: Activity): Stamp | undefined {
-  const since = key.profile.handledBy === "human" ? asked : waiting;
-  if (since !== undefined && Math.max(since.position, active?.position ?? 0) > doneAtOf(key)) return since;
-  const { askedMs: timeMs, since: position = 0 } = key.profile.handling ?? {};
-  const isAsked = timeMs !== undefined && position === handoverOf(key) && answered <= position;
-  return isAsked ? { timeMs, position } : undefined;
-}
-
-/** Returns whether a reply ends the wait for a human. After a handover, an unknown author is taken for a help desk. */
 export function isByHuman(message: Message, key: PersonKey): boolean {
+  const { transactional, sender, role, postedBy, position } = message;
   const author = authorOf(message);
-  return author === "agent" || (author === "unknown" && message.position > handoverOf(key));
+  if (author === "automatic") return transactional === true && sender !== undefined && role !== "assistant";
+  return author === "agent" || ((author === "unknown" || postedBy === "bot") && position > handoverOf(key));
 }
 
 /**
@@ -89,7 +79,7 @@ function numberAfter(message: Message, known: Activity["number"]): Activity["num
 }
 
 /** Applies a change. `key.profile` must be the one that the person had at that time. */
-export function applyChange(activity: Activity, { message, wasHidden }: Change, key: PersonKey): void {
+export function applyChange(activity: Activity, { message, wasHidden, mark }: Change, key: PersonKey): void {
   const { position, changed, status } = message;
   activity.receivedMs ??= activity.stale === undefined ? (activity.lastMs ?? 0) : Date.now();
   if (message.direction === "in") activity.receivedMs = Math.max(activity.receivedMs, Date.parse(message.time));
@@ -101,8 +91,8 @@ export function applyChange(activity: Activity, { message, wasHidden }: Change, 
   } else if (position === changed) {
     // Releases up to 0.4.0 started waits without recording their conversation.
     const isUnrecorded = (activity.question?.position ?? 0) < ((activity.waiting ?? activity.asked)?.position ?? 0);
-    if (isUnrecorded && message.account === undefined) activity.stale = "recent";
-    if (isLive(message)) addMessage(activity, message, key);
+    if (isUnrecorded && message.account === undefined && activity.hasSeveral !== true) activity.stale = "recent";
+    if (isLive(message)) addMessage(activity, message, isPersonsOwn({ mark }), key);
   } else if (!isLive(message)) removeMessage(activity, message);
   else if (message.direction === "in") addNames(activity, message, stampOf(message));
   else if (status === "failed" || status === "interrupted") {
@@ -110,8 +100,10 @@ export function applyChange(activity: Activity, { message, wasHidden }: Change, 
   } else if (sideOf(message) === "reply") {
     // A reply that had failed or was interrupted counts again.
     addAgentReply(activity, message);
-    const since = activity.waiting ?? (isByHuman(message, key) ? activity.asked : undefined);
-    if (since !== undefined && since.position < position) activity.stale = "recent";
+    const ends = ({ place, waiting, asked }: Wait): boolean =>
+      ((waiting ?? (isByHuman(message, key) ? asked : undefined))?.position ?? Infinity) < position &&
+      reaches(message, place, ownQuestionOf(activity));
+    if (waitsOf(activity).some(ends)) activity.stale = "recent";
     else if (key.profile.handling?.askedMs !== undefined && (activity.answered ?? 0) < position)
       activity.stale = "recent";
   }
@@ -119,7 +111,7 @@ export function applyChange(activity: Activity, { message, wasHidden }: Change, 
 
 export const stampOf = ({ position, time }: Message): Stamp => ({ position, timeMs: Date.parse(time) });
 
-export function addMessage(activity: Activity, message: Message, key: PersonKey): void {
+export function addMessage(activity: Activity, message: Message, isByPerson: boolean, key: PersonKey): void {
   const stamp = stampOf(message);
   const { timeMs } = stamp;
   const { lastMs = timeMs, firstMs = timeMs, addresses = [] } = activity;
@@ -131,38 +123,86 @@ export function addMessage(activity: Activity, message: Message, key: PersonKey)
   const isOwn = address === undefined || key.name.endsWith(`:${address}`);
   if (!isOwn && !addresses.includes(address)) activity.addresses = [...addresses, address].slice(-ADDRESSES_MAX);
   if (message.direction === "in") addNames(activity, message, stamp);
-  addToRecent(activity, message, stamp, key);
+  addToRecent(activity, message, isByPerson, key);
 }
 
-export function addToRecent(activity: Activity, message: Message, stamp: Stamp, key: PersonKey): void {
+export function addToRecent(activity: Activity, message: Message, isOwn: boolean, key: PersonKey): void {
   const side = sideOf(message);
+  const stamp = stampOf(message);
   const { timeMs, position } = stamp;
-  const doneAt = doneAtOf(key);
-  if (position > doneAt) {
-    for (const field of ["waiting", "asked"] as const)
-      if ((activity[field]?.position ?? Infinity) <= doneAt) activity[field] = undefined;
-  } else if (message.changed > doneAt && message.status === "failed" && isActive(message))
-    // The person was marked as done because of a reply that has failed since.
-    activity.waiting = activity.asked = { timeMs, position: message.changed };
-  const isImported = timeMs < key.createdMs - ARCHIVED_MS || isBefore(timeMs, activity.active);
-  const isLate = !isInOrder(message) && isBefore(timeMs, activity.waiting ?? activity.asked);
-  if (side === "person" && (isInOrder(message) || !isImported)) {
-    activity.question = questionOf(message);
-    const isFirst = activity.waiting === undefined;
-    activity.waiting ??= stamp;
-    if (isFirst && (activity.asked === undefined || position <= handoverOf(key))) activity.asked = stamp;
-  } else if (side === "reply" && !isLate && reaches(message, activity.question)) {
-    activity.waiting = undefined;
-    if (isByHuman(message, key)) {
-      activity.asked = undefined;
-      if (key.profile.handling?.askedMs !== undefined) activity.answered = position;
-    }
+  const waits = waitsOf(activity);
+  for (const wait of waits) {
+    const doneAt = doneAtOf(key, wait.place?.conversation);
+    for (const field of position > doneAt ? (["waiting", "asked"] as const) : [])
+      if ((wait[field]?.position ?? Infinity) <= doneAt) wait[field] = undefined;
   }
+  const doneAt = doneAtOf(key, message.conversation);
+  if (position <= doneAt && message.changed > doneAt && message.status === "failed" && isActive(message)) {
+    // The person was marked as done because of a reply that has failed since.
+    const wait = waitIn(waits, placeOf(activity.hasSeveral ? questionOf(message, false) : activity.question));
+    wait.waiting = wait.asked = { timeMs, position: message.changed };
+  }
+  // A person's own post is never imported, whatever a wrong clock has made of its time.
+  const isImported = timeMs < key.createdMs - ARCHIVED_MS || isBefore(timeMs, activity.active);
+  if (side === "person" && (isOwn || isInOrder(message) || !isImported))
+    addQuestion(activity, waits, message, isOwn, key);
+  else if (side === "reply") addReply(activity, waits, message, key);
+  setWaits(activity, waits);
   if (side === "reply") addAgentReply(activity, message);
   if (!isActive(message)) return;
   // A channel's time in whole seconds can be slightly earlier than the message that the person replied to.
   const slackMs = isInOrder(message) && timeMs % 1000 === 0 ? 999 : 0;
   if (timeMs + slackMs >= (activity.active?.timeMs ?? -Infinity)) activity.active = stamp;
+}
+
+/** Returns the wait of a place, and adds one if there is none. */
+function waitIn(waits: Wait[], place: Wait["place"]): Wait {
+  const found = waits.find((each) => (each.place ?? place)?.conversation === place?.conversation);
+  if (found === undefined) return waits[waits.push({ place }) - 1] as Wait;
+  return Object.assign(found, { place });
+}
+
+function addQuestion(activity: Activity, waits: Wait[], message: Message, isOwn: boolean, key: PersonKey): void {
+  const [stamp, given] = [stampOf(message), questionOf(message, isOwn)];
+  const own = isAppended(given) ? ownQuestionOf(activity) : undefined;
+  const isBesideOwn = own !== undefined && own.conversation !== message.conversation;
+  // A bot that keeps its own record of the conversation copies the question there.
+  if (isBesideOwn && repeats(message.text ?? "", own)) return;
+  if ((activity.question ?? message).conversation !== message.conversation) activity.hasSeveral = true;
+  // What the application appends does not change where the person reads.
+  const question = own === undefined || isBesideOwn ? given : { ...own, position: stamp.position };
+  activity.question = question;
+  if (isBesideOwn || activity.own !== undefined) activity.own = isBesideOwn ? own : undefined;
+  const wait = waitIn(waits, placeOf(question));
+  const isFirst = wait.waiting === undefined;
+  wait.waiting ??= stamp;
+  if (isFirst && (wait.asked === undefined || stamp.position <= handoverOf(key))) wait.asked = stamp;
+  dropAnswered(activity, waits, stamp, key);
+}
+
+function addReply(activity: Activity, waits: Wait[], message: Message, key: PersonKey): void {
+  const [{ question }, own, stamp] = [activity, ownQuestionOf(activity), stampOf(message)];
+  const isLate = ({ waiting, asked }: Omit<Wait, "place">): boolean =>
+    !isInOrder(message) && !isTurnReply(message.id) && isBefore(stamp.timeMs, waiting ?? asked);
+  const isHuman = isByHuman(message, key);
+  if (isHuman && key.profile.handling?.askedMs !== undefined && reaches(message, question, own) && !isLate(activity))
+    activity.answered = stamp.position;
+  for (const wait of waits) {
+    if (isLate(wait) || !reaches(message, wait.place, own)) continue;
+    wait.waiting = undefined;
+    if (isHuman) wait.asked = undefined;
+  }
+  dropAnswered(activity, waits, stamp, key);
+}
+
+/** A handover concerns the last conversation and the unanswered ones, but not all that a bot has ever answered. */
+function dropAnswered({ question, own }: Activity, waits: Wait[], { position }: Stamp, key: PersonKey): void {
+  for (const wait of position <= handoverOf(key) ? waits : [])
+    if (
+      wait.waiting === undefined &&
+      ![question, own].some((each) => each && each.conversation === wait.place?.conversation)
+    )
+      wait.asked = undefined;
 }
 
 function addAgentReply(activity: Activity, message: Message): void {

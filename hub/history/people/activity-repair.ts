@@ -1,18 +1,9 @@
 import type { Activity, PersonKey } from "../keys/keys.ts";
-import { isLive, messageOf } from "../model/row.ts";
+import { isLive, isPersonsOwn, messageOf } from "../model/row.ts";
 import type { Message } from "../model/schema.ts";
 import { ignoreDamage } from "../parquet/files.ts";
-import {
-  addMessage,
-  addToRecent,
-  handoverOf,
-  isByHuman,
-  isInOrder,
-  questionOf,
-  reaches,
-  sideOf,
-  stampOf,
-} from "../partition/activity.ts";
+import { addMessage, addToRecent, isByHuman, isInOrder, sideOf, stampOf } from "../partition/activity.ts";
+import { handoverOf, questionOf, reaches } from "../partition/conversation/waits.ts";
 import type { Person } from "../partition/person.ts";
 import { blockAt, blocksIn, consistently, type FileFilter } from "../partition/reads.ts";
 
@@ -28,19 +19,18 @@ export async function repairActivity(person: Person): Promise<void> {
         if (!isRead) unread.add(file);
         return !isRead;
       };
-      const first = old.stale === "all" ? 1 : await startOfRecent(person, key, skips);
+      // In several conversations, an answer in one says nothing about the earlier messages in the others.
+      const first = old.stale === "all" || old.hasSeveral === true ? 1 : await startOfRecent(person, key, skips);
       const activity: Activity =
         first === 1
           ? { messages: 0, receivedMs: old.receivedMs }
           : { ...old, stale: undefined, waiting: undefined, asked: undefined, answered: undefined, active: undefined };
       for await (const { rows } of blocksIn(person, { first, last: person.tail.changed }, skips))
-        for (const message of rows.filter(isLive).map(messageOf))
-          if (first === 1) addMessage(activity, message, key);
-          else {
-            const stamp = stampOf(message);
-            activity.lastMs = Math.max(activity.lastMs ?? stamp.timeMs, stamp.timeMs);
-            addToRecent(activity, message, stamp, key);
-          }
+        for (const row of rows.filter(isLive)) {
+          const message = messageOf(row);
+          if (first > 1) activity.lastMs = Math.max(activity.lastMs ?? -Infinity, stampOf(message).timeMs);
+          (first === 1 ? addMessage : addToRecent)(activity, message, isPersonsOwn(row), key);
+        }
       // The replay started without `active`, before which a question would have looked imported.
       const { position = Infinity, timeMs = 0 } = old.active ?? {};
       if (position < first && timeMs > (activity.active?.timeMs ?? -Infinity)) activity.active = old.active;
@@ -87,7 +77,7 @@ async function startOfRecent(person: Person, key: PersonKey, skips: FileFilter):
       if (isAnswer && message.account !== undefined) return row.position;
       if (isAnswer) replies.push(message);
       if (side !== "person") continue;
-      if (replies.some((reply) => reaches(reply, questionOf(message)))) return row.position;
+      if (replies.some((reply) => reaches(reply, questionOf(message, isPersonsOwn(row))))) return row.position;
       replies = [];
       hasAsked ||= row.position <= handoverOf(key);
     }

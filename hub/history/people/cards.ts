@@ -1,5 +1,6 @@
 import type { Activity, PersonKey } from "../keys/keys.ts";
-import { addressesOf, waitOf } from "../partition/activity.ts";
+import { addressesOf } from "../partition/activity.ts";
+import { openWaitsOf } from "../partition/conversation/waits.ts";
 import { holdOf } from "./handling.ts";
 import { type Matcher, searchTextOf, SIGNATURE_LENGTH, signatureOf } from "./search.ts";
 
@@ -62,7 +63,7 @@ export class Cards {
     signatureOf([words]).forEach((bits, at) => (this.#signatures[SIGNATURE_LENGTH * row + at] = bits));
     this.activeMs[row] = active?.timeMs ?? NEVER_MS;
     this.flags[row] =
-      (waitOf(key, activity) === undefined ? 0 : WAITING) |
+      (openWaitsOf(key, activity).length === 0 ? 0 : WAITING) |
       (optedOut === undefined ? 0 : OPTED_OUT) |
       (handledBy === "human" ? WITH_HUMAN : 0);
   }

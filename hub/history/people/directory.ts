@@ -17,7 +17,7 @@ import type { Person } from "../partition/person.ts";
 import { rowAt } from "../partition/reads.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
 import { keyForWriting } from "../partition/writes.ts";
-import { completeActivity } from "./activity-repair.ts";
+import { completeActivity, repairActivity } from "./activity-repair.ts";
 import { changeHandling, checkSeen, saveHandling } from "./handling.ts";
 import { infoFrom, infoOf } from "./info.ts";
 import type { Links } from "./links.ts";
@@ -86,7 +86,15 @@ export class PeopleDirectory {
         runner.read(pseudonym, (person) => describe(person, wanted)),
       routing,
     );
-    this.#update = runner.defineWrite("updatePerson", (person, patch) => this.#apply(person, patch), routing);
+    this.#update = runner.define(
+      "updatePerson",
+      async (pseudonym, patch: Update) => {
+        // The other conversations' waits decide whether the person is handed back.
+        if (patch.conversation !== undefined) await runner.read(pseudonym, repairActivity);
+        await runner.write(pseudonym, (person) => this.#apply(person, patch));
+      },
+      routing,
+    );
     this.#saveAlias = runner.defineWrite("saveAddress", saveAlias, routing);
   }
 
@@ -228,7 +236,7 @@ export class PeopleDirectory {
     const { name, displayName, attributes, optedOut, handledBy, seen, lease } = patch;
     const key = name === undefined ? person.key : await keyForWriting(person, name);
     if (key === undefined) throw unknownPerson();
-    if (seen !== undefined) await checkSeen(person, seen);
+    if (seen !== undefined) await checkSeen(person, seen, patch.conversation);
     if (optedOut !== undefined) await (optedOut ? optOut(person, "request") : optIn(person));
     const old = key.profile;
     const profile: Profile = {
@@ -278,6 +286,8 @@ function checkedPersonPatch(given: unknown): PersonPatch {
   for (const field of ["heldBy", "reason"])
     if (field in patch && patch.handledBy !== "human")
       throw invalidArgument(`patch.${field} describes a handover. Add "handledBy": "human", or leave it out`);
+  if (patch.conversation !== undefined && patch.done !== true)
+    throw invalidArgument('patch.conversation says what is done. Add "done": true, or leave it out');
   if (patch.heldBy?.trim() === "") patch.heldBy = null;
   if (typeof patch.heldBy === "string") checkedName("patch.heldBy", patch.heldBy);
   if (patch.displayName?.trim() === "") patch.displayName = null;

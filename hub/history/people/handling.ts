@@ -3,6 +3,7 @@ import type { Handling, Profile } from "../keys/keys.ts";
 import { isLive, messageOf } from "../model/row.ts";
 import type { PersonPatch } from "../model/schema.ts";
 import { sideOf } from "../partition/activity.ts";
+import { openWaitsOf, WAITS_MAX } from "../partition/conversation/waits.ts";
 import type { Person } from "../partition/person.ts";
 import { blocksIn } from "../partition/reads.ts";
 
@@ -27,16 +28,29 @@ export const settledUpTo = ({ handledBy, handledSince = 0, handling }: Profile):
   handledBy === "human" ? Infinity : Math.max(handledSince, handling?.doneAt ?? 0);
 
 /** Rejects a change if the person has written a message after the change number `seen`. */
-export async function checkSeen(person: Person, seen: number): Promise<void> {
+export async function checkSeen(person: Person, seen: number, within?: string): Promise<void> {
   for await (const { rows } of blocksIn(person, { first: seen + 1, last: person.tail.changed }))
-    if (rows.some((row) => isLive(row) && sideOf(messageOf(row)) === "person"))
+    if (
+      rows.some(
+        (row) =>
+          isLive(row) && row.conversation === (within ?? row.conversation) && sideOf(messageOf(row)) === "person",
+      )
+    )
       throw new ConcordError(
         "CONCORD_CONDITION_FAILED",
         "The person has written again in the meantime, so nothing was changed. Read their new message first",
       );
 }
 
-export async function changeHandling(person: Person, patch: PersonPatch): Promise<void> {
+/** Returns whether a person would still wait after one conversation is done. */
+const waitsElsewhere = ({ existingKey, activity }: Person, conversation: string): boolean =>
+  activity.stale !== undefined ||
+  openWaitsOf(existingKey, activity).some((wait) => (wait.conversation ?? conversation) !== conversation);
+
+export async function changeHandling(person: Person, given: PersonPatch): Promise<void> {
+  const { conversation } = given;
+  const isPartly = conversation !== undefined && waitsElsewhere(person, conversation);
+  const patch = isPartly ? { ...given, done: false } : given;
   const { profile } = person.existingKey;
   const { handledBy: before = "bot", handledSince = 0, handling: old } = profile;
   const { changed } = person.tail;
@@ -46,7 +60,9 @@ export async function changeHandling(person: Person, patch: PersonPatch): Promis
   const doneAt = patch.done === true ? changed : old?.doneAt;
   const isMoved = by !== before || heldBy !== hold.heldBy;
   const endsWait = patch.done === true && hold.askedMs !== undefined;
-  if (!isMoved && !endsWait && doneAt === old?.doneAt) return;
+  if (!isMoved && !endsWait && !isPartly && doneAt === old?.doneAt) return;
+  const doneIn = new Map(patch.done === true ? [] : old?.doneIn);
+  if (isPartly) doneIn.set(conversation, changed);
   const firstReason = patch.reason ?? (heldBy === undefined ? "requested" : undefined);
   const timeMs = Math.max(Date.now(), (old?.timeMs ?? 0) + 1);
   const askedMs = before === "human" ? hold.askedMs : patch.reason && timeMs;
@@ -57,6 +73,7 @@ export async function changeHandling(person: Person, patch: PersonPatch): Promis
     reason: by === "bot" ? undefined : before === "bot" ? firstReason : hold.reason,
     askedMs: by === "bot" || patch.done === true ? undefined : askedMs,
     doneAt,
+    ...(doneIn.size > 0 && { doneIn: [...doneIn].sort(([, a], [, b]) => a - b).slice(-WAITS_MAX) }),
     changed,
     step: old?.changed === changed ? old.step + 1 : 1,
     timeMs,

@@ -3,7 +3,8 @@ import type { Activity, PersonKey } from "../keys/keys.ts";
 import type { PersonInfo } from "../model/schema.ts";
 import { repairActivity } from "./activity-repair.ts";
 import { holdOf, settledUpTo } from "./handling.ts";
-import { addressesOf, waitOf } from "../partition/activity.ts";
+import { addressesOf } from "../partition/activity.ts";
+import { openWaitsOf } from "../partition/conversation/waits.ts";
 import type { Person } from "../partition/person.ts";
 
 /** Describes a person, except for `linked` and `last`. */
@@ -14,7 +15,9 @@ export function infoFrom(key: PersonKey, activity: Activity, changed: number): P
     agentReply !== undefined &&
     agentReply.position > settledUpTo(profile) &&
     agentReply.conversation === (question ?? agentReply).conversation;
-  const waiting = waitOf(key, activity);
+  const waits = openWaitsOf(key, activity);
+  const [waiting] = waits;
+  const waitingIn = waits.flatMap(({ conversation }) => conversation ?? []);
   const fields = {
     displayName: profile.displayName ?? author?.name ?? profile.recipientName ?? profile.onChannel?.name,
     username: author?.username ?? profile.onChannel?.username,
@@ -27,6 +30,7 @@ export function infoFrom(key: PersonKey, activity: Activity, changed: number): P
     handoverReason: holdOf(profile).reason,
     lastActive: active && isoTime(active.timeMs),
     waitingSince: waiting && isoTime(waiting.timeMs),
+    waitingIn: waitingIn.some((name) => name !== question?.conversation) ? waitingIn : undefined,
     conversation: question?.conversation,
     lastAgentReply: isOfAgent ? isoTime(agentReply.timeMs) : undefined,
   };

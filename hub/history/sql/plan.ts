@@ -17,6 +17,9 @@ interface Node {
   readonly names?: readonly string[];
   readonly function_data?: { readonly table?: string };
   readonly identifier?: string;
+  readonly alias?: string;
+  readonly aliases?: readonly string[];
+  readonly column_name_alias?: readonly string[];
   readonly query_location?: number;
   readonly query_location_length?: number;
 }
@@ -45,6 +48,18 @@ export async function scansOf(connection: DuckDBConnection, query: SqlQuery): Pr
     // The index of `rowid` is beyond the columns.
     return [{ table: data.table, columns: indexes.flatMap(({ index }) => names[index] ?? []) }];
   });
+}
+
+/** Returns those of some names that a query gives to its own columns or tables. */
+export async function aliasesAmong(
+  connection: DuckDBConnection,
+  { sql }: SqlQuery,
+  names: readonly string[],
+): Promise<string[]> {
+  if (!names.some((name) => sql.toLowerCase().includes(name.toLowerCase()))) return [];
+  const nodes = await nodesOf(connection, "json_serialize_sql($1::varchar)", sql);
+  const aliases = nodes.flatMap((node) => [node.alias ?? [], node.aliases ?? [], node.column_name_alias ?? []].flat());
+  return names.filter((name) => aliases.some((alias) => alias.toLowerCase() === name.toLowerCase()));
 }
 
 /**

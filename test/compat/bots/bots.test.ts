@@ -86,14 +86,14 @@ async function outcomesOf(checkout: string, hasOptions: boolean): Promise<Outcom
 }
 
 test.runIf(IS_DEEP)(
-  `${BOTS.length} bots answer as in 0.3.0 and 0.4.0, except as listed`,
+  `${BOTS.length} bots answer as in 0.3.0, 0.4.0 and 0.5.0, except as listed`,
   { timeout: TIMEOUT_MS },
   async () => {
     const current = await outcomesOf(ROOT, true);
     const unused = new Set(DIFFERENCES);
     const unlisted: string[] = [];
-    for (const release of ["0.3.0", "0.4.0"] as const) {
-      for (const [at, before] of (await outcomesOf(checkOut(new Release(release)), release === "0.4.0")).entries()) {
+    for (const release of ["0.3.0", "0.4.0", "0.5.0"] as const) {
+      for (const [at, before] of (await outcomesOf(checkOut(new Release(release)), release !== "0.3.0")).entries()) {
         const [bot, now] = [BOTS[at]!, current[at]!];
         if (before === now) continue;
         const listed = DIFFERENCES.find((each) => each.releases.includes(release) && each.covers(bot, before, now));

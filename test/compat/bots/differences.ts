@@ -11,7 +11,7 @@ export interface Bot {
 export type Outcome = string;
 
 interface Difference {
-  readonly releases: readonly ("0.3.0" | "0.4.0")[];
+  readonly releases: readonly ("0.3.0" | "0.4.0" | "0.5.0")[];
   readonly what: string;
   covers(bot: Bot, before: Outcome, now: Outcome): boolean;
 }

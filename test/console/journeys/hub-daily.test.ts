@@ -47,6 +47,7 @@ test("hub: an agent sees only their pages, renames a person, and keeps notes apa
   expect(await note.inputValue()).toBe("");
   await note.fill(`At most **5** EUR ${HTML}`);
   await page.reload();
+  await button(page, "Reply (draft)").click();
   expect(await reply.inputValue()).toBe("Dear Ann");
   await button(page, "Private note (draft)").click();
   await note.press("Enter");
@@ -180,4 +181,54 @@ test("hub: the box fits a reply to WhatsApp and Instagram, or says why it cannot
   await button(page, "Remove list.csv").click();
   await button(page, "Send").click();
   await expect.poll(() => instagram.seen("1000021")).toHaveLength(2);
+});
+
+test("hub: the inbox takes a conversation's facts from the hub, and finishes only what it has shown", async () => {
+  await using hub = await hubWithService();
+  const path = "/v1/people/sandbox:ann";
+  const waits = async () => (await hub.call("GET", path))["waitingSince"] !== undefined;
+  await hub.say("ann", { text: "The lamp is broken" });
+  await hub.call("POST", `${path}/notes`, { text: "Never refund" });
+  await hub.call("PATCH", path, { displayName: "Ann" });
+  await hub.call("PUT", "/v1/saved-replies/refund", { text: "Dear {{name}}, it takes a month." });
+  const steps = Array.from({ length: 150 }, (_, step) => ({
+    conversation: "sandbox",
+    role: "tool",
+    text: `Step ${step}`,
+  }));
+  await hub.call("POST", `${path}/messages`, { messages: steps });
+  const page = await asAgent(hub, "#/conversations?person=sandbox:ann");
+  const reply = field(page, "Reply through sandbox");
+  await page.getByText("1 private note").click();
+  await sees(page.getByRole("group", { name: "Notes" }), "Never refund");
+  await reply.pressSequentially("/ref");
+  await page.getByRole("option").click();
+  expect(await reply.inputValue()).toBe("Dear Ann, it takes a month.");
+  await reply.fill("It costs 9 EUR /month");
+  await expect.poll(async () => (await reply.press("Enter"), reply.inputValue())).toBe("");
+  await expect.poll(waits).toBe(false);
+
+  await hub.call("POST", `${path}/messages`, { conversation: "mail", role: "user", text: "Send the invoice" });
+  await hub.say("ann", { text: "Cancel my order" });
+  await page.goto(`${hub.url}/console/#/conversations?person=sandbox:ann&conversation=sandbox&message=1`);
+  await page.reload();
+  await button(page, "Mark as done").click();
+  await sees(main(page), "has written again");
+  await sees(log(page), "Cancel my order");
+  const tabs = page.getByRole("navigation", { name: "Conversations" });
+  await expect
+    .poll(
+      async () => (
+        await button(page, "Mark as done")
+          .click({ timeout: 500 })
+          .catch(() => undefined),
+        tabs.innerText()
+      ),
+    )
+    .not.toMatch(/sandbox \(\d+\), waiting/);
+  await tabs.getByRole("link", { name: "mail (1), waiting" }).click();
+  await sees(log(page), "Send the invoice");
+  expect(await waits()).toBe(true);
+  await button(page, "Mark as done").click();
+  await expect.poll(waits).toBe(false);
 });

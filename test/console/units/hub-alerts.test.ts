@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { BOT_MS, needsOf } from "../../../hub/console/alerts/needs.ts";
-import { audienceOf } from "../../../hub/console/inbox/audience.ts";
+import { labelsOf } from "../../../hub/console/inbox/audience.ts";
+import { audienceOf } from "../../../hub/history/model/conversation/audience.ts";
 import { prefixOf } from "../../../hub/console/text.ts";
 import type { Message, PersonInfo } from "../../../hub/history/model/schema.ts";
 
@@ -45,7 +46,7 @@ test.each<[string, State, State, boolean]>([
 
 test.each<[Message[], string | undefined, string | undefined, RegExp]>([
   [[message({ role: "user" })], undefined, undefined, /web chat.*customer sees/],
-  [[], undefined, undefined, /web chat/],
+  [[], undefined, undefined, /has not written here, and gets no message/],
   [[message({ id: "whatsapp-1" }), answer("complete")], undefined, undefined, /imported.*app does not get it/],
   [[message({ id: "chatgpt-1" }), message({ role: "user" })], undefined, undefined, /web chat/],
   [[message({ group: "hikers" })], undefined, undefined, /group does not get it/],
@@ -56,12 +57,8 @@ test.each<[Message[], string | undefined, string | undefined, RegExp]>([
   [[], "shop", "-1001", /Everybody in this channel/],
   [[], "shop", "@news", /Everybody in this channel/],
 ])("the reply box tells who sees a reply (%#)", (messages, account, to, text) => {
-  expect(audienceOf(messages, true, account, to).join()).toMatch(text);
-});
-
-test("the reply box warns in a conversation in which the customer has never written", () => {
-  expect(audienceOf([], false).join()).toMatch(/has not written here, and gets no message/);
-  expect(audienceOf([message({ role: "user" })], false).join()).toMatch(/web chat/);
+  const sent = account === undefined ? [] : [message({ account, address: to!, direction: "out" })];
+  expect(labelsOf(audienceOf([...sent, ...messages.toReversed()])).join()).toMatch(text);
 });
 
 test("only a whole answer that has not failed is previewed with its author", () => {

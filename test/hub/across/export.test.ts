@@ -172,3 +172,19 @@ test("one hub exports the people of all hubs, while partitions move", async () =
   await exportAll({ ...source, exportMessages }, folder, undefined, { partPeople: 1 });
   await expectCurrent(folder, a.engine);
 });
+
+test("the files of an earlier release get the present columns", async () => {
+  await using rig = await TestHistory.open();
+  const folder = temporaryFolder();
+  await rig.engine.append("ann", [on(1), on(2)]);
+  await exportAll(sourceOf(rig.engine), folder);
+  const path = join(folder, "messages/day=2026-01-01/part-0.parquet");
+  await connection.run(
+    `copy (select * exclude (author) from read_parquet('${path}', hive_partitioning = false)) to '${path}'`,
+  );
+  await exportAll(sourceOf(rig.engine), folder);
+  expect(await rowsIn(folder, "messages", "text, author")).toEqual([
+    ["day 1", "unknown"],
+    ["day 2", "unknown"],
+  ]);
+});

@@ -219,3 +219,16 @@ test("any hub answers for all hubs, also after a handover and after an erasure a
     [bob, 3],
   ]);
 });
+
+test("a query's own alias outranks the column author, unless the query needs that column", async () => {
+  await using rig = await TestHistory.open();
+  await rig.engine.append("ann", [{ role: "assistant", sender: "Maria", text: "Hi" }]);
+  const authors = async (sql: string) =>
+    (await rowsOfAll(rig.engine, sql)).map((row) => Object.values(row as object)[0] as unknown);
+  expect(
+    await authors("select sender as Author, count(*) from messages where author = 'Maria' group by author"),
+  ).toEqual(["Maria"]);
+  expect(await authors("with team(author) as (values ('Tom')) select author from messages, team")).toEqual(["Tom"]);
+  expect(await authors("select upper(author) as author from messages")).toEqual(["AGENT"]);
+  expect(await authors("select author from messages")).toEqual(["agent"]);
+});

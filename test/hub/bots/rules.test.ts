@@ -278,3 +278,16 @@ deep("with three hubs, a tool call and the rules outlast the owner and the worke
   await say(bob);
   await expect.poll(() => reason(bob)).toBe("failed");
 });
+
+test("a comment as the group's linked channel is the shop's own, and one as another channel is not", async () => {
+  const shop = await Shop.open();
+  const mock = await shop.telegram();
+  const as = (id: number, text: string, fields = {}) =>
+    mock.say("-1005", { sender_chat: { id, type: "channel" }, text, ...fields });
+  as(-1007, "New lamps", { is_automatic_forward: true });
+  as(-1009, "How much?");
+  as(-1007, "9 EUR");
+  await expect
+    .poll(async () => (await shop.history("telegram:-1005")).map(({ postedBy }) => postedBy))
+    .toEqual(["bot", undefined, "human"]);
+});

@@ -39,17 +39,17 @@ const SUPPORT = { preset: "support", fallbackText: "Sorry" } as const;
 const PICTURE = Buffer.from("89504e470d0a1a0a", "hex");
 
 test.each([
-  ["a rejected request", { statusCode: 400 }, 1],
-  ["a rejected request of OpenAI's SDK", { status: 413 }, 1],
+  ["a rejected request", { statusCode: 400 }, 2],
+  ["a rejected request of OpenAI's SDK", { status: 413 }, 2],
   ["an invalid key", { statusCode: 400, message: "API key not valid" }, Infinity],
   ["status 401", { statusCode: 401 }, Infinity],
 ])("with the preset, %s ends the turn only if it concerns no other", async (_, fields, attempts) => {
   const shop = await Shop.open();
   const bot = await shop.bot(() => Promise.reject(Object.assign(new Error("No"), fields)), SUPPORT);
   await shop.say("ann", "Hi");
-  if (attempts === 1) await expect.poll(() => shop.hub.getPerson("sandbox:ann")).toMatchObject({ handledBy: "human" });
+  if (attempts === 2) await expect.poll(() => shop.hub.getPerson("sandbox:ann")).toMatchObject({ handledBy: "human" });
   else await expect.poll(() => bot.turns.length).toBeGreaterThan(6);
-  expect(await shop.answers("ann")).toEqual(attempts === 1 ? ["Sorry"] : []);
+  expect(await shop.answers("ann")).toEqual(attempts === 2 ? ["Sorry"] : []);
   expect(bot.turns.length).toBeLessThanOrEqual(attempts);
 });
 

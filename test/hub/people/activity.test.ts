@@ -63,14 +63,81 @@ test("only a reply that can reach a person ends their wait, however the activity
 test.each<[string, Partial<MessageInput>, boolean]>([
   ["a help desk without a sender", {}, false],
   ["the channel's own app", { postedBy: "human" }, false],
-  ["an order system", { transactional: true, sender: "Shop" }, true],
-  ["another app's bot", { postedBy: "bot" }, true],
+  ["an order system", { transactional: true }, true],
+  ["a help desk that calls it transactional", { transactional: true, sender: "Maria" }, false],
+  ["another app", { postedBy: "bot" }, false],
+  ["the channel's greeting", { postedBy: "bot", automatic: true }, true],
 ])("after a handover and a message of %s, a person waits: %j", async (_, fields, waits) => {
   await using rig = await TestHistory.open();
   await add(rig.engine, IN);
   await rig.engine.updatePerson(ANN, { handledBy: "human" });
   await add(rig.engine, { ...OUT, ...fields });
   expect((await waitingSince(rig.engine)) !== undefined).toBe(waits);
+});
+
+const SALES = { account: "sales", conversation: "sales" } as const;
+
+/** Returns where Ann waits, and checks that a rebuilt activity agrees. */
+async function waitsOf(engine: Engine): Promise<string> {
+  async function read(): Promise<string> {
+    const { waitingSince: since, conversation, waitingIn = since ? [conversation] : [] } = await engine.getPerson(ANN);
+    return waitingIn.join();
+  }
+  const live = await read();
+  await engine.runner.read(engine.pseudonymOf(ANN), ({ activity }) => void (activity.stale = "all"));
+  expect(await read()).toBe(live);
+  return live;
+}
+
+test.each(["bot", "human"] as const)("each conversation has its own wait, while a %s handles them", async (by) => {
+  await using rig = await TestHistory.open();
+  const { engine } = rig;
+  await add(engine, IN);
+  await engine.updatePerson(ANN, { handledBy: by });
+  await add(engine, { ...IN, ...SALES });
+  expect(await waitsOf(engine)).toBe("shop,sales");
+  const reply = await add(engine, { ...OUT, ...SALES });
+  expect(await waitsOf(engine)).toBe("shop");
+  await advance(engine, reply, "failed");
+  expect(await waitsOf(engine)).toBe("shop,sales");
+
+  const seen = reply.position;
+  await add(engine, { ...IN, ...SALES });
+  await expect(engine.updatePerson(ANN, { done: true, conversation: "sales", seen })).rejects.toThrow("written again");
+  expect(await engine.updatePerson(ANN, { done: true, conversation: "shop", seen })).toMatchObject({ handledBy: by });
+  expect(await waitsOf(engine)).toBe("sales");
+  await rig.crashAndRestart();
+  expect(await rig.engine.updatePerson(ANN, { done: true, conversation: "sales" })).toMatchObject({ handledBy: "bot" });
+  expect(await waitsOf(rig.engine)).toBe("");
+  await add(rig.engine, IN, { ...IN, ...SALES });
+  await rig.engine.updatePerson(ANN, { done: true });
+  expect(await waitsOf(rig.engine)).toBe("");
+});
+
+test("a handover starts no wait in a conversation that a bot has answered earlier", async () => {
+  await using rig = await TestHistory.open();
+  await add(rig.engine, IN, OUT, { ...IN, ...SALES }, { ...OUT, ...SALES });
+  await rig.engine.updatePerson(ANN, { handledBy: "human" });
+  expect(await waitsOf(rig.engine)).toBe("sales");
+});
+
+test.each([
+  ["Hello\nI need a human", "support"],
+  ["The customer asks for a human", "support,agent"],
+])("a reply in the web chat ends the wait, although a bot has noted %j elsewhere", async (text, before) => {
+  await using rig = await TestHistory.open();
+  const { engine } = rig;
+  await engine.append(
+    ANN,
+    [{ conversation: "support", role: "user", text: "I need a human" }],
+    {},
+    { isByPerson: true },
+  );
+  await add(engine, { conversation: "agent", role: "user", text });
+  await engine.updatePerson(ANN, { handledBy: "human" });
+  expect(await waitsOf(engine)).toBe(before);
+  await add(engine, { conversation: "support", role: "assistant", sender: "Maria", text: "Here I am" });
+  expect(await waitsOf(engine)).toBe("");
 });
 
 test("a person waits from their oldest unanswered message, and again from then if the reply fails", async () => {

@@ -80,6 +80,8 @@ const STAFF_THEMES = [
   ["failed turn", "take over", "hand back", "done", "help desk outage"],
   ["hand over", "take over", "hand back", "shipping notice", "colleague's reply"],
   ["hand over", "done", "instant reply", "owner's reply", "note elsewhere", "colleague's reply"],
+  ["second conversation", "reply in the second conversation", "finish a conversation", "colleague's reply"],
+  ["second conversation", "finish a conversation", "hand over", "hand back", "done", "colleague's reply"],
   Object.keys(AGENT_EVENTS),
 ];
 

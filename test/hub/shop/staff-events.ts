@@ -16,6 +16,7 @@ const GREETING = "Thank you for writing";
 const OWNERS_REPLY = "This is the owner";
 /** A conversation in which no customer writes. */
 const NOTES = "tools";
+const ORDERS = "orders";
 const TURN_WAIT_MS = 30;
 const UNHELD: Hold = { by: "bot", doneAt: 0, told: [] };
 
@@ -74,7 +75,12 @@ export class Staff {
     this.#ids.set(name, historyId);
     const old = this.holdOf(name);
     const by = patch.handledBy ?? "bot";
-    const hold: Hold = { by, doneAt: patch.done === true ? changed : old.doneAt, told: [...old.told] };
+    const hold: Hold = {
+      by,
+      doneAt: patch.done === true ? changed : old.doneAt,
+      doneIn: old.doneIn,
+      told: [...old.told],
+    };
     if (by === "human") {
       hold.heldBy = patch.heldBy === null ? undefined : (patch.heldBy ?? old.heldBy);
       if (patch.done !== true) hold.askedAt = old.by === "human" ? old.askedAt : patch.reason && changed;
@@ -86,6 +92,11 @@ export class Staff {
       this.#happened.set(historyId, [...(this.#happened.get(historyId) ?? []), summary]);
     }
     this.#shop.world.facts.holds[historyId] = hold;
+  }
+
+  finishOne({ name, historyId = "", changed }: PersonInfo, conversation: string): void {
+    const old = this.holdOf(name);
+    this.#shop.world.facts.holds[historyId] = { ...old, doneIn: { ...old.doneIn, [conversation]: changed } };
   }
 
   /** Updates the world with the removal of an agent, whose customers stay with the staff. */
@@ -124,13 +135,15 @@ export class Staff {
       const untold = hold.told.find((each) => countOf(hold.told, each) > countOf(arrived, each));
       if (untold !== undefined && !channels.helpDesk.isDown && full === undefined)
         return new Violation("staff", "a handover is not told", `${info.name}: ${untold}`);
-      const waits = mustWait(messagesOf(info.name) ?? [], hold);
-      if (waits === (info.waitingSince === undefined))
-        return new Violation(
-          "staff",
-          waits ? "an unanswered person does not wait" : "a person waits in vain",
-          info.name,
-        );
+      const messages = messagesOf(info.name) ?? [];
+      const conversations = new Set(messages.filter(isQuestion).map(({ conversation }) => conversation));
+      for (const conversation of conversations.size > 0 ? conversations : [undefined]) {
+        const waits = mustWait(messages, conversation, hold);
+        const isListed =
+          conversations.size > 1 ? waitsOf(info).includes(conversation) : info.waitingSince !== undefined;
+        const rule = waits ? "an unanswered person does not wait" : "a person waits in vain";
+        if (waits === !isListed) return new Violation("staff", rule, `${info.name} in ${conversation}`);
+      }
     }
     const needy = people.filter(({ handledBy, waitingSince }) => handledBy === "human" && waitingSince !== undefined);
     if (world.hasDamage || Object.keys(world.facts.holds).length === 0) return undefined;
@@ -162,19 +175,26 @@ export class Staff {
   }
 }
 
-/** Returns whether a person must count as waiting, or undefined if the hub may decide. The newest message is first. */
-function mustWait(messages: readonly Message[], { by, doneAt, askedAt }: Hold): boolean | undefined {
-  const question = messages.find(
-    ({ direction, role, group, copied }) => direction === "in" || (!direction && role === "user" && !group && !copied),
-  );
+const isQuestion = ({ direction, role, group, copied }: Message): boolean =>
+  direction === "in" || (!direction && role === "user" && !group && !copied);
+
+const waitsOf = ({ waitingSince, conversation, waitingIn }: PersonInfo): (string | undefined)[] =>
+  waitingIn ?? (waitingSince === undefined ? [] : [conversation]);
+
+/** Returns whether a conversation must count as waiting, or undefined if the hub may decide. The newest message is first. */
+function mustWait(messages: readonly Message[], name: string | undefined, hold: Hold): boolean | undefined {
+  const { by, askedAt, doneIn = {} } = hold;
+  const doneAt = Math.max(hold.doneAt, doneIn[name ?? ""] ?? 0);
+  const question = messages.find((each) => isQuestion(each) && each.conversation === name);
   const position = question?.position ?? 0;
   const replies = messages.filter(
-    ({ direction, role, campaign, sendAt, text, conversation, stopped }) =>
+    ({ direction, role, campaign, sendAt, text, conversation, stopped, account }) =>
       (direction === "out" || role === "assistant") &&
       stopped !== true &&
       (campaign ?? sendAt) === undefined &&
       !text?.startsWith(FALLBACK) &&
       text !== GREETING &&
+      (conversation === (name ?? conversation) || (account !== undefined && question?.account === undefined)) &&
       conversation !== NOTES,
   );
   const isByHuman = ({ sender, text }: Message) => sender !== undefined || text === OWNERS_REPLY;
@@ -185,6 +205,9 @@ function mustWait(messages: readonly Message[], { by, doneAt, askedAt }: Hold): 
   if (position <= doneAt) return isAsked ? undefined : false;
   const answers = replies.filter((each) => each.position > position && each.status !== "failed");
   if (answers.some((each) => by === "bot" || isByHuman(each))) return isAsked ? undefined : false;
+  // A handover does not reopen an earlier conversation that a bot has answered.
+  const isAmongOthers = messages.some((each) => isQuestion(each) && each.conversation !== name);
+  if (isAmongOthers && answers.length > 0) return undefined;
   return question?.text !== undefined && answers.every(({ id, transactional }) => transactional ?? id.startsWith("re_"))
     ? true
     : undefined;
@@ -279,6 +302,41 @@ const shippingNotice: Event = async (shop, step) => {
   return `the order system sends the notice ${note.mark} to ${person}`;
 };
 
+/** A customer also writes in a second web chat, or a colleague answers or finishes one of their conversations. */
+const inSeveral =
+  (action: "write" | "answer" | "finish"): Event =>
+  async (shop, step) => {
+    const { world, site, staff } = shop;
+    const person = chosen(world.historiesOf(step.human), step);
+    if (person === undefined || world.facts.damaged.has(person) || shop.full !== undefined) return undefined;
+    if (shop.machine.skewMs !== 0) return undefined;
+    const path = pathOf(person);
+    const { ok, body: info } = await shop.call<PersonInfo>(`GET ${path}`, undefined, { allows: [404] });
+    if (!ok) return undefined;
+    if (action === "write") {
+      const { token } = (await shop.call<{ token: string }>(`POST ${path}/tokens`, { verbs: ["post"] })).body;
+      await shop.call(`POST ${path}/messages`, { conversation: ORDERS, text: "And my order?" }, { token });
+    } else if (action === "answer")
+      await shop.call(`POST ${path}/messages`, {
+        conversation: ORDERS,
+        role: "assistant",
+        sender: "Tom",
+        text: "Sent",
+      });
+    else {
+      const conversation = chosen(waitsOf(info), step);
+      if (conversation === undefined) return undefined;
+      const patch = { done: true, conversation, seen: info.changed };
+      // Release 0.5.0 rejects the field.
+      const done = await shop.call<PersonInfo>(`PATCH ${path}`, patch, { token: site.tokens.crm, allows: [400] });
+      if (!done.ok) return undefined;
+      if (waitsOf(info).length > 1) staff.finishOne(done.body, conversation);
+      else staff.apply(done.body, patch);
+      return `a colleague finishes ${conversation} of ${person}, who waits in ${waitsOf(info).join(" and ")}`;
+    }
+    return `${action === "write" ? `${person} writes` : `Tom answers ${person}`} in the conversation ${ORDERS}`;
+  };
+
 const noteElsewhere: Event = async (shop, step) => {
   const person = chosen(shop.world.historiesOf(step.human), step);
   if (person === undefined || shop.world.facts.damaged.has(person)) return undefined;
@@ -343,6 +401,9 @@ export const STAFF_EVENTS: Events = {
   "owner's reply": [1, echo(false)],
   "shipping notice": [3, shippingNotice],
   "note elsewhere": [2, noteElsewhere],
+  "second conversation": [5, inSeveral("write")],
+  "reply in the second conversation": [1, inSeveral("answer")],
+  "finish a conversation": [3, inSeveral("finish")],
   "failed turn": [4, failTurn],
   "help desk outage": [
     1.5,

@@ -96,6 +96,8 @@ export interface Hold {
   reason?: string | undefined;
   /** The messages up to this change were marked as done. */
   readonly doneAt: number;
+  /** The same for single conversations. */
+  readonly doneIn?: Readonly<Record<string, number>> | undefined;
   /** The events that the help desk must get. */
   readonly told: string[];
 }

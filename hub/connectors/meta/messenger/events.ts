@@ -166,10 +166,17 @@ export function readMessengerEntry(entry: unknown, platform: Platform): ChannelE
     const events = readItem(item, accountId, platform);
     return events.length > 0 ? events : notice("messaging")(item);
   };
+  // Another app controls these conversations, so the application must not reply to them.
+  const readStandby = (item: unknown): ChannelEvent[] => {
+    const fallback = notice("standby")(item);
+    const events = readItem(item, accountId, platform).map((event) =>
+      event.kind === "message" ? { ...event, standby: true as const, native: fallback.native } : event,
+    );
+    return events.length > 0 ? events : [fallback];
+  };
   return [
     ...listAt(entry, "messaging").flatMap(readMessaging),
-    // Another app controls these conversations, so the application must not reply to them.
-    ...listAt(entry, "standby").map(notice("standby")),
+    ...listAt(entry, "standby").flatMap(readStandby),
     ...listAt(entry, "changes").flatMap((change) =>
       MESSAGING_FIELDS.includes(textAt(change, "field") ?? "")
         ? readMessaging(valueAt(change, "value"))

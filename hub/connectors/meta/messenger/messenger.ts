@@ -49,6 +49,9 @@ const MESSENGER_FIELDS = [
   ...["message_deliveries", "message_reads", "message_echoes", "message_edits"],
   ...["messaging_referrals", "messaging_policy_enforcement"],
 ];
+/** These report the conversations that another app controls, changes of control, and opt-ins. */
+const INSTAGRAM_OPTIONAL = ["standby", "messaging_handover", "messaging_optins"];
+const MESSENGER_OPTIONAL = ["standby", "messaging_handovers", "messaging_optins"];
 
 function* post({ id, settings }: Sender, json: Fields, more = false): Exchange<Sent | Retry | Rejected> {
   const response = yield graph(settings, `${id}/messages`, { json });
@@ -170,7 +173,13 @@ export const messenger: Connector<MessengerSettings> = {
   },
 
   *check({ settings }) {
-    const problem = yield* renewSubscription(settings, settings.pageId, MESSENGER_FIELDS, MESSENGER_ERRORS);
+    const problem = yield* renewSubscription(
+      settings,
+      settings.pageId,
+      MESSENGER_FIELDS,
+      MESSENGER_ERRORS,
+      MESSENGER_OPTIONAL,
+    );
     return problem ?? { result: "checked" };
   },
 };
@@ -207,7 +216,13 @@ export const instagram: Connector<InstagramSettings> = {
   ),
 
   *check({ settings }) {
-    const subscription = yield* renewSubscription(settings, settings.userId, INSTAGRAM_FIELDS, MESSENGER_ERRORS);
+    const subscription = yield* renewSubscription(
+      settings,
+      settings.userId,
+      INSTAGRAM_FIELDS,
+      MESSENGER_ERRORS,
+      INSTAGRAM_OPTIONAL,
+    );
     if (subscription && isInvalidToken(subscription.code)) return subscription;
     const renewal = yield* renewToken(settings);
     const problem = subscription ?? renewal.problem;

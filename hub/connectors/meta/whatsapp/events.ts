@@ -1,6 +1,6 @@
 import type { ChannelEvent, Notice, Receipt } from "../../connector.ts";
 import { fieldsOf, present } from "../../content.ts";
-import { failureOf, problemInReceipt, WHATSAPP_ERRORS } from "../errors.ts";
+import { concernsAll, failureOf, problemInReceipt, WHATSAPP_ERRORS } from "../errors.ts";
 import { hasOnly, listAt, someOf, textAt, timeAt, valueAt } from "../fields.ts";
 import { isUserId } from "./address.ts";
 import { contentOf, isPlaceholder, ownNumberIn } from "./content.ts";
@@ -67,12 +67,13 @@ function partiesOf(item: unknown, side: keyof typeof SIDES, change: Change) {
 }
 
 /**
- * Reads a system message about a changed number or user id. The old user id appears only in the message's sentence,
- * which begins with a name that the person chose.
+ * Reads a system message about a changed number or user id. In older messages, the old user id appears only in the
+ * sentence, which begins with a name that the person chose.
  */
 function readSystem(item: unknown, change: Change): ChannelEvent[] | undefined {
   const inSentence = / from (\S+) to \S+$/.exec(textAt(item, "system", "body") ?? "")?.[1];
-  const oldId = textAt(item, "from_user_id") ?? (isUserId(inSentence ?? "") ? inSentence : undefined);
+  const named = textAt(item, "system", "previous_user_id") ?? textAt(item, "from_user_id");
+  const oldId = named ?? (isUserId(inSentence ?? "") ? inSentence : undefined);
   const [address = inSentence, ...aliases] = [textAt(item, "from"), oldId].filter((each) => each !== undefined);
   const number = textAt(item, "system", "wa_id") ?? textAt(item, "system", "new_wa_id");
   const [to, id] = [number, textAt(item, "system", "user_id")].filter((each) => each !== undefined && each !== address);
@@ -150,7 +151,8 @@ const readStatus: Reader = (item, change) => {
   const error = status === "failed" ? failureOf(given, WHATSAPP_ERRORS) : undefined;
   const problem = error && problemInReceipt(given, WHATSAPP_ERRORS);
   const reference = textAt(item, "biz_opaque_callback_data");
-  return [{ kind: "receipt", ...parties.event, status, channelId, reference, error, problem }];
+  const scope = error && concernsAll(given, WHATSAPP_ERRORS) && { concernsAll: true };
+  return [{ kind: "receipt", ...parties.event, status, channelId, reference, error, problem, ...scope }];
 };
 
 const readUserIdUpdate: Reader = (item, { accountId }) => {

@@ -3,6 +3,7 @@ import { CLOSED } from "../../../history/model/schema.ts";
 import type { Connector } from "../../connector.ts";
 import { diagnose } from "../diagnosis.ts";
 import { isInvalidToken, WHATSAPP_ERRORS } from "../errors.ts";
+import { textAt } from "../fields.ts";
 import {
   graph,
   graphId,
@@ -21,6 +22,8 @@ import { send } from "./send.ts";
 import { listTemplates } from "./template-list.ts";
 
 type Settings = GraphSettings & Readonly<{ phoneNumberId: string; businessAccountId?: string }>;
+
+const LIMIT_FIELD = "whatsapp_business_manager_messaging_limit";
 
 /** Connects a business phone number through WhatsApp's Cloud API. */
 export const whatsapp: Connector<Settings> = {
@@ -59,6 +62,13 @@ export const whatsapp: Connector<Settings> = {
 
   download: (channelId, { settings }) => locateMedia(channelId, settings),
   templates: ({ settings }) => listTemplates(settings),
+
+  // All numbers of a business share the limit, and Meta does not tell how much of it is used.
+  *dailyLimit({ settings }) {
+    const { json } = yield graph(settings, `${settings.phoneNumberId}?fields=${LIMIT_FIELD}`);
+    const [, count, thousands] = /^TIER_(\d+)(K?)$/.exec(textAt(json, LIMIT_FIELD) ?? "") ?? [];
+    return count === undefined ? undefined : { peoplePerDay: Number(count) * (thousands ? 1000 : 1) };
+  },
 
   diagnose(account) {
     const { phoneNumberId: id, businessAccountId: subscriptionId } = account.settings;

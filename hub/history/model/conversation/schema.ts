@@ -36,11 +36,26 @@ export const Branch = Type.Object({
 });
 export type Branch = Static<typeof Branch>;
 
+export const Audience = Type.Object({
+  kind: Type.Enum(["direct", "group", "public", "chat", "copy", "import", "nobody"], {
+    description: "The first three are on a channel. A reply to a `copy` or an `import` stays in the history.",
+  }),
+  account: optional(name("The account through which to reply.")),
+  address: optional(text("The address to reply to.")),
+});
+export type Audience = Static<typeof Audience>;
+
+export const ConversationQuery = Type.Object(
+  { audience: optional(Type.Boolean({ description: "Also tells who gets a reply in the conversation." })) },
+  CLOSED,
+);
+
 export const ConversationInfo = Type.Object({
   name: name("The name of the conversation."),
   changed: count("The number of the last change to these details, or 0."),
   ...listedDetails,
   members: optional(Members),
+  audience: optional(Audience),
   branches: optional(Type.Array(Branch, { description: "The other versions that the person can switch to." })),
   stopped: optional(count("No bot answers the messages up to this change, because the answer was stopped.")),
   failed: optional(count("A bot has given up on the messages up to this change.")),

@@ -1,0 +1,77 @@
+import type { ModelPart } from "./model-parts.ts";
+
+// Removes the reasoning that a server without a reasoning parser leaves in a model's text.
+
+const TAGS = [
+  ...["think", "thinking", "thought", "reasoning", "seed:think"].map((name) => [`<${name}>`, `</${name}>`] as const),
+  ["[THINK]", "[/THINK]"],
+  ["◁think▷", "◁/think▷"],
+  ["<|channel|>analysis", "<|channel|>final<|message|>"],
+] as const;
+/** Some chat templates put the opening tag into the prompt, so that the text has only this one. */
+const LONE_END = "</think>";
+const STEP_ENDS = ["tool-call", "finish-step", "finish"];
+
+/** What a worker has learned about its model. */
+export interface Habits {
+  omitsOpeningTag?: true;
+}
+
+export function withoutReasoning(text: string): string {
+  const rest = text.trimStart();
+  const end = TAGS.find(([start]) => rest.startsWith(start))?.[1];
+  const at = rest.indexOf(end ?? LONE_END);
+  if (at >= 0) return rest.slice(at + (end ?? LONE_END).length).trimStart();
+  return end === undefined ? text : "";
+}
+
+/** Passes the parts of one stream on, without the reasoning at the start of each step. */
+export class ReasoningFilter {
+  readonly #habits: Habits;
+  /** The text of this step that has not been passed on, or undefined once the answer has begun. */
+  #held: string[] | undefined = [];
+  /** The tag that ends the present reasoning. */
+  #end: string | undefined;
+  /** The newest characters, in which a tag may have begun. */
+  #tail = "";
+  #hasReasoned = false;
+
+  constructor(habits: Habits) {
+    this.#habits = habits;
+  }
+
+  *pass(part: ModelPart): Generator<ModelPart> {
+    if (STEP_ENDS.includes(part.type ?? "")) yield* this.flush();
+    yield part.type === "text-delta" && typeof part.text === "string" ? { ...part, text: this.#add(part.text) } : part;
+  }
+
+  /** Ends a step. */
+  *flush(): Generator<ModelPart> {
+    const text = withoutReasoning(this.#held?.join("") ?? "");
+    [this.#held, this.#end, this.#tail, this.#hasReasoned] = [[], undefined, "", false];
+    if (text !== "") yield { type: "text-delta", text };
+  }
+
+  #add(text: string): string {
+    const recent = this.#tail + text;
+    this.#tail = recent.slice(-32);
+    if (this.#held === undefined) {
+      if (this.#hasReasoned || !recent.includes(LONE_END)) return text;
+      this.#habits.omitsOpeningTag = true;
+      throw new Error("The model's text began with its reasoning. From now on, text is held back until that has ended");
+    }
+    this.#held.push(text);
+    if (this.#end !== undefined && !recent.includes(this.#end)) return "";
+    const all = this.#held.join("");
+    const start = all.trimStart();
+    if (!this.#hasReasoned) {
+      if (TAGS.some(([tag]) => tag.length > start.length && tag.startsWith(start))) return "";
+      this.#end ??= TAGS.find(([tag]) => start.startsWith(tag))?.[1] ?? (this.#habits.omitsOpeningTag && LONE_END);
+      if (this.#end !== undefined && !all.includes(this.#end)) return "";
+    }
+    const answer = this.#hasReasoned ? start : withoutReasoning(all);
+    this.#hasReasoned ||= answer !== all;
+    [this.#held, this.#end] = [answer === "" ? [] : undefined, undefined];
+    return answer;
+  }
+}
