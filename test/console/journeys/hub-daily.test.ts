@@ -202,7 +202,7 @@ test("hub: the inbox takes a conversation's facts from the hub, and finishes onl
   await page.getByText("1 private note").click();
   await sees(page.getByRole("group", { name: "Notes" }), "Never refund");
   await reply.pressSequentially("/ref");
-  await page.getByRole("option").click();
+  await page.getByRole("option", { name: /^refund/ }).click();
   expect(await reply.inputValue()).toBe("Dear Ann, it takes a month.");
   await reply.fill("It costs 9 EUR /month");
   await expect.poll(async () => (await reply.press("Enter"), reply.inputValue())).toBe("");

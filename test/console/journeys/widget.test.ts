@@ -225,10 +225,20 @@ test("widget: nothing of a visitor reaches the next, with or without a sign-out,
   for (const each of [page, other]) expect(await each.getByRole("dialog").ariaSnapshot()).not.toMatch(/Main|card/);
   expect(await storedTexts("gus")).toEqual(["Cancel my order"]);
 
+  // A message takes one token, and an answer none.
+  let tokens = 0;
+  page.on("request", (request) => (tokens += Number(request.url().endsWith("/token"))));
+  await field(page, "Message").pressSequentially("Please\n");
+  await expect.poll(() => storedTexts("gus")).toContain("Please");
+  await shops.answer("gus", { text: "Done" });
+  await sees(log(page), "Done");
+  expect(tokens).toBe(1);
+
   // The visitor changes while a message is being written.
   await Promise.all([page.waitForResponse("**/token"), field(page, "Message").fill("Gus again")]);
+  await page.getByRole("heading", { name: "Nordlys Outdoor" }).click();
   shops.route.person = "fay";
-  await page.keyboard.press("Enter");
+  await field(page, "Message").press("Enter");
   await sees(notice(page), "Please write it again.");
   expect(await storedTexts("fay")).toEqual(["I live at 1 Main Street", "Noted"]);
 
