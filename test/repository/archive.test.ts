@@ -72,8 +72,7 @@ describe.skipIf(THIS_PLATFORM?.os !== "linux")("the archive, read-only and in a 
 
   test("runs a hub with SQL, gRPC, its console and a connector in TypeScript", async () => {
     const [cwd, port] = [sharedFolder(), await freePort()];
-    const [connector] = /(?<=```js\n).*?(?=```)/s.exec(textOf("docs/hub/channels/custom.md")) ?? [""];
-    writeFileSync(join(cwd, "sms.mts"), connector, { mode: 0o644 });
+    writeFileSync(join(cwd, "sms.mts"), textOf("examples/sms-connector.mjs"), { mode: 0o644 });
     const flags = [`--listen=127.0.0.1:${port}`, `--listen-grpc=127.0.0.1:${await freePort()}`];
     const hub = start("concord", ["hub", ...flags, "--connectors=./sms.mts"], { cwd });
     await hub.printed(/The hub is ready/);

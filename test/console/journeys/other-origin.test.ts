@@ -1,6 +1,6 @@
 import { createServer } from "node:http";
 import { expect, test } from "vitest";
-import { fencedBlocks } from "../../repository/documents.ts";
+import { fencedBlocks, textOf } from "../../repository/documents.ts";
 import { ConsoleCluster } from "../support/cluster.ts";
 import { sees, useBrowser } from "../support/journey.ts";
 import { listening } from "../support/proxy.ts";
@@ -25,9 +25,9 @@ test("the example in docs/develop/browsers.md watches a key from another origin 
   const first = await newToken();
   files.set("/token", first.token);
 
-  const [watch, main] = fencedBlocks("docs/develop/browsers.md", "js").map(({ code }) => code);
+  const [main] = fencedBlocks("docs/develop/browsers.md", "js").map(({ code }) => code);
   const member = cluster.members.urls[2]!;
-  files.set("/watch.js", watch!);
+  files.set("/watch.js", textOf("examples/watch.js"));
   files.set("/page.js", main!.replace("http://127.0.0.1:2379", member));
   files.set("/auth.js", 'export const getToken = async () => (await fetch("/token")).text();');
 

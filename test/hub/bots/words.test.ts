@@ -1,11 +1,8 @@
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { pathToFileURL } from "node:url";
+import type { TranscriptionModel } from "ai";
 import { MockTranscriptionModelV4 } from "ai/test";
 import { describe, expect, test } from "vitest";
+import { transcribeVoiceNotes } from "../../../examples/voice-notes.ts";
 import { connect, type Hub, type Turn } from "../../../hub/client/index.ts";
-import { fencedExamples } from "../../repository/documents.ts";
-import { temporaryFolder } from "../../support/folder.ts";
 import { started } from "../../support/hub/delivery.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { Shop } from "./shop.ts";
@@ -118,12 +115,6 @@ describe("pictures", () => {
 });
 
 test("the manual's example transcribes a voice note once", async () => {
-  const { code } = fencedExamples("docs/hub/bots.md").find((each) => each.code.includes("transcribeVoiceNotes"))!;
-  const path = join(temporaryFolder(), "voice.mts");
-  writeFileSync(path, code.replace('from "ai"', `from "${import.meta.resolve("ai")}"`));
-  const example = (await import(pathToFileURL(path).href)) as {
-    transcribeVoiceNotes(...all: unknown[]): Promise<void>;
-  };
   let calls = 0;
   const model = new MockTranscriptionModelV4({
     doGenerate: ({ audio }) => {
@@ -136,7 +127,7 @@ test("the manual's example transcribes a voice note once", async () => {
   const shop = await Shop.open();
   const telegram = await shop.telegram();
   const { ask } = await listen(shop, async (turn, hub) => {
-    await example.transcribeVoiceNotes(hub, turn, model);
+    await transcribeVoiceNotes(hub, turn, model as TranscriptionModel);
     if (turn.attempt === 1) throw new Error("The model is down");
   });
   const voice = { ...telegram.file(Buffer.from("Where is my hat?")), duration: 1, mime_type: "audio/ogg" };

@@ -307,7 +307,7 @@ export const HUB: readonly Module[] = [
       "hub/client/chat-messages.ts",
       "hub/connectors/file-rules.ts",
       "hub/message-text/",
-      ...history("client/describe.ts", "model/author.ts"),
+      ...history("client/describe.ts", "model/author.ts", "model/conversation/audience.ts"),
     ],
     types: [...history("model/schema.ts", "model/access-schema.ts"), ...delivery("schema.ts", "campaign-schema.ts")],
     packages: ["preact", "@preact/signals", "eventsource-parser"],
