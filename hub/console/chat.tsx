@@ -102,13 +102,15 @@ export function Messages(
     if (!document.activeElement?.closest("form")) bubble?.focus({ preventScroll: true });
   }, [found, foundAt >= 0, isComplete]);
   useEffect(() => {
+    // The newest messages only flash by on the way to an older one.
+    if (isSeeking) return undefined;
     const observer = new IntersectionObserver((entries) => {
       for (const { isIntersecting, target } of entries)
         if (isIntersecting) onSeen?.(Number(target.getAttribute("data-position")));
     });
     for (const bubble of log.current?.querySelectorAll("[data-position]") ?? []) observer.observe(bubble);
     return () => observer.disconnect();
-  }, [shown.length, shown.at(-1)?.id]);
+  }, [isSeeking, shown.length, shown.at(-1)?.id]);
   const show = (transcript: ChatMessages): VNode => {
     const rest = extras.filter(({ time }) => transcript.cursor === undefined || time >= (shown[0]?.time ?? ""));
     const until = (time: string): VNode[] =>
