@@ -42,6 +42,15 @@ export const DIFFERENCES: readonly Difference[] = [
     covers: ({ library }, _, now) => library.endsWith("streamRetries") && now.startsWith("The total is 12\n\nNo"),
   },
   {
+    releases: ["0.3.0", "0.4.0", "0.5.0"],
+    what: "An answer that its provider has broken off is retried, also without wholeAnswers",
+    covers: ({ handler, provider }, before, now) =>
+      handler !== "careful" &&
+      provider === "insufficient_system_resource" &&
+      before === "The total is 12" &&
+      now === "No, you cannot return this.",
+  },
+  {
     releases: ["0.4.0"],
     what: "A handler without a fallback text reaches its last attempt, and apologizes",
     covers: ({ handler }, before, now) => handler === "apologizing" && before === "" && now === "Apology",
