@@ -28,13 +28,13 @@ import {
   isNamespaceTerminating,
   isNotFound,
   isRejected,
-  isUnknownField,
 } from "./runtime/api-error.ts";
 import type { ReconcileResult } from "./runtime/controller.ts";
 import type { EventRecorder } from "./runtime/events.ts";
 import { keyOf, type KubernetesObject, objectKey, RESOURCES, splitKey } from "./runtime/kubernetes-object.ts";
 import type { OperatorMetrics } from "./runtime/metrics.ts";
 import type { RestClient } from "./runtime/rest-client.ts";
+import { writeKnownFields } from "./runtime/unknown-fields.ts";
 
 export interface BackupReconcilerParts {
   readonly client: RestClient;
@@ -158,23 +158,19 @@ export class BackupReconciler {
   }
 
   /** Returns the object as it is after the write. */
-  async #writeStatus<T extends Backup | Schedule>(
+  #writeStatus<T extends Backup | Schedule>(
     kind: string,
     object: T,
     status: object,
     signal: AbortSignal,
   ): Promise<T> {
-    if (isDeepStrictEqual(status, object.status ?? {})) return object;
     const { name, namespace, uid, resourceVersion } = object.metadata;
-    const written = { apiVersion: API_VERSION, kind, metadata: { name, namespace, uid, resourceVersion }, status };
-    try {
+    const header = { apiVersion: API_VERSION, kind, metadata: { name, namespace, uid, resourceVersion } };
+    return writeKnownFields(status, async (known) => {
+      if (isDeepStrictEqual(known, object.status ?? {})) return object;
+      const written = { ...header, status: known };
       return (await this.#parts.client.apply<KubernetesObject>(written, { subresource: "status", signal })) as T;
-    } catch (error) {
-      if (!isUnknownField(error) || !("pods" in status)) throw error;
-      // The operator was upgraded without its CRDs. Backups work without this field.
-      const { pods: _unknown, ...known } = status;
-      return this.#writeStatus(kind, object, known, signal);
-    }
+    });
   }
 
   async #act(object: Backup, action: BackupAction, signal: AbortSignal): Promise<void> {

@@ -4,8 +4,8 @@ import type { ConcordClusterStatus } from "../api/v1alpha1/cluster-status.ts";
 import type { Cluster } from "../observe/caches.ts";
 import { objectUid } from "../resources/names.ts";
 import { compact } from "../resources/object.ts";
-import { isUnknownField } from "../runtime/api-error.ts";
 import { RESOURCES } from "../runtime/kubernetes-object.ts";
+import { writeKnownFields } from "../runtime/unknown-fields.ts";
 import { type ActionContext, expectWrite } from "./context.ts";
 
 /**
@@ -16,14 +16,7 @@ import { type ActionContext, expectWrite } from "./context.ts";
  */
 export async function writeStatus(context: ActionContext, status: ConcordClusterStatus): Promise<boolean> {
   if (Object.keys(status).length === 0) return clear(context);
-  try {
-    return await write(context, status);
-  } catch (error) {
-    if (!isUnknownField(error)) throw error;
-    // The operator was upgraded without its CRDs. The cluster works without these fields.
-    const relocation = status.relocation && { ...status.relocation, storageClassName: undefined };
-    return write(context, { ...status, access: undefined, machineVersion: undefined, identity: undefined, relocation });
-  }
+  return writeKnownFields(status, (known) => write(context, known));
 }
 
 /** An apply would keep the fields that another field manager has written, so this is a merge patch. */

@@ -186,6 +186,11 @@ describe("the users of a cluster with a real member", () => {
   });
 });
 
+const FIRST_STATUS_FIELDS = (
+  "observedGeneration conditions clusterID founding renewal bootstrapTime nextMemberSerial replicas readyReplicas " +
+  "updatedReplicas selector image leader quorum members progressDeadlineTime"
+).split(" ");
+
 test.for([404, 403])(
   "an operator with the CRDs, role and members of the first release works (%i)",
   async (status, { onTestFinished }) => {
@@ -195,8 +200,9 @@ test.for([404, 403])(
     const { storage } = fake.server;
     const apply = storage.apply.bind(storage);
     storage.apply = (address, object, ...rest) => {
-      if (/"(machineVersion|access|identity)":/.test(JSON.stringify(object["status"] ?? {})))
-        throw new Rejection(500, "", ".status.access: field not declared in schema");
+      const field = Object.keys(object["status"] ?? {}).find((name) => !FIRST_STATUS_FIELDS.includes(name));
+      if (field !== undefined && address.resource === "concord.io/concordclusters")
+        throw new Rejection(500, "", `.status.${field}: field not declared in schema`);
       return apply(address, object, ...rest);
     };
     fake.startOperator();

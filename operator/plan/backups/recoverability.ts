@@ -12,6 +12,7 @@ import {
   isListed,
   namedDestinations,
   placeOf,
+  progressOf,
   resultOf,
   type Search,
   searchedPlaces,
@@ -22,6 +23,7 @@ import {
 
 const CHECK_SECONDS = 900;
 const RETRY_SECONDS = 120;
+const NO_ROOM = new Set(["JobRefused", "PodRefused", "Unschedulable"]);
 
 const failed = (reason: string, message: string): ConditionValue => ({ status: "False", reason, message });
 const unknown = (reason: string, message = ""): ConditionValue => ({ status: "Unknown", reason, message });
@@ -63,6 +65,10 @@ export function recoverableCondition(observed: Observed): ConditionValue {
     last === undefined || ["DrillFailed", "NoBackups"].includes(last.reason) ? unknown("NotChecked") : last;
   if (wanted.length === 0) return observed.cluster.spec.replicas === 0 ? meanwhile : unknown("NotChecked");
   if (wanted.some((search) => resultOf(observed, search) === undefined)) return meanwhile;
+
+  // A check that has no room says nothing about the backups.
+  for (const progress of wanted.map(({ job }) => progressOf(observed, job)))
+    if (progress.type === "stuck" && NO_ROOM.has(progress.reason)) return unknown("NotChecked", progress.message);
 
   const { candidates, problems } = findingsOf(observed, wanted, (destination) => !isListed(observed, destination));
   const recovers = observed.cluster.spec.bootstrap?.recover !== undefined;

@@ -165,3 +165,16 @@ test("a fork whose sides are in different destinations is found, and a later res
   expect(relations(9000)).toMatchObject({ clusterId: A, forks: [B], replacedBy: [] });
   expect(relations(7000)).toMatchObject({ clusterId: A, forks: [], replacedBy: [B] });
 });
+
+test.for([
+  ["PodRefused", "Unknown"],
+  ["Unschedulable", "Unknown"],
+  ["VolumeUnavailable", "False"],
+] as const)("a check that is stuck with %s makes Recoverable %s", ([reason, status]) => {
+  const running = runningCluster({ bootstrap: { recover: { destinations: [BUCKET] } } }, [1, 2, 3]);
+  const { observed } = search(running, {});
+  const stuck = { state: "running", obstacle: { reason, message: "no room" } } as const;
+  const searchJobs = observed.searchJobs!.map((job) => ({ ...job, ...stuck }));
+  const { conditions } = plan({ ...observed, searchJobs }, NOW).status;
+  expect(conditionOf(conditions, "Recoverable")).toMatchObject({ status });
+});
