@@ -242,7 +242,7 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     path: `${ENDPOINT}/wait`,
     ...WORKS,
     summary: "Waits up to 25 seconds for a lease to end, as it does when the person stops the answer",
-    body: turns.WaitRequest,
+    body: turns.HandOverRequest,
     response: json(turns.LeasesReport),
     handle: ({ delivery, names, body }) => delivery.turns.wait(names.name, body),
   }),

@@ -233,7 +233,7 @@ export interface MessageReceived extends Addressed, Loose<Content> {
 }
 
 /** The new content of a message. If the original has not arrived, this is stored instead. */
-export interface MessageEdited extends Addressed, Loose<Content> {
+export interface MessageEdited extends Addressed, Loose<Content>, Pick<MessageReceived, "standby"> {
   readonly kind: "edit";
   readonly channelId: string;
   /** The account edited its own message. */

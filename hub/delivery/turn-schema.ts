@@ -100,8 +100,6 @@ export type LeasesReport = Static<typeof LeasesReport>;
 export const HandOverRequest = Type.Object({ lease }, CLOSED);
 export type HandOverRequest = Static<typeof HandOverRequest>;
 
-export const WaitRequest = Type.Object({ lease }, CLOSED);
-
 export const FailRequest = Type.Object(
   {
     lease,

@@ -146,6 +146,8 @@ export class Access {
     this.#require(admission, demand.permission);
     // If the person's partition were on an older hub, that hub would ignore the token's limits.
     if (isNarrow(admission.caller)) this.#hubs?.require("narrowTokens");
+    // The client sends this beside a bot's own requests, for which the limits were chosen.
+    if (demand.operation === "wait") return admission;
     // The caller's own limit comes first, so that a caller who exceeds it cannot use up the total.
     const { person, user } = admission.caller;
     if (person !== undefined) await this.#personRates.count(person, demand);

@@ -340,9 +340,10 @@ export class Conversation {
   }
 }
 
-/** Returns whether a live message replaces a stored placeholder, or a synced copy that arrived first. */
+/** Returns whether a live message replaces a stored placeholder, or a synced or standby copy that arrived first. */
 function supersedes(event: MessageReceived, row: Row): boolean {
-  const { placeholder, synced } = messageOf(row);
+  const { placeholder, synced, standby } = messageOf(row);
+  if (standby === true && event.standby !== true) return true;
   return event.placeholder !== true && (placeholder === true || synced === true);
 }
 

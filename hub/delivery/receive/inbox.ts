@@ -143,7 +143,7 @@ export class Inbox {
     const { engine, http, signal } = this.#context;
     // An older hub would let a bot answer such a message, so it gets a notice, as it has always stored.
     const events = given.map((each): ChannelEvent =>
-      each.kind === "message" && each.standby === true && !engine.hubs.supports("standby")
+      "standby" in each && each.standby === true && !engine.hubs.supports("standby")
         ? { ...each, kind: "notice", native: each.native }
         : each,
     );

@@ -153,7 +153,7 @@ export class Turns implements PulledStep, Answerers {
 
   /** Waits for a lease to end, so that its worker can abort a model that is sending nothing. */
   async wait(name: string, given: unknown): Promise<schema.LeasesReport> {
-    const { lease } = checked("request", schema.WaitRequest, given);
+    const { lease } = checked("request", schema.HandOverRequest, given);
     this.#context.engine.hubs.require("leaseWaits");
     return { lost: (await this.#wait(this.#partitionOf(lease), { name, lease })) ? [lease] : [] };
   }

@@ -206,6 +206,7 @@ function dropAnswered({ question, own }: Activity, waits: Wait[], { position }: 
 }
 
 function addAgentReply(activity: Activity, message: Message): void {
+  if (message.standby === true) return;
   if (message.position > (activity.agentReply?.position ?? 0) && authorOf(message) === "agent")
     activity.agentReply = { ...stampOf(message), conversation: message.conversation };
 }

@@ -68,9 +68,12 @@ function checkFields(given: object, permitted: readonly string[]): void {
   if (other !== undefined) throw postDenial(`set ${other}`);
 }
 
+/** An announcement is copied too, but its answers are for the application. */
+const isByMember = ({ sender, role = "user" }: Message): boolean => sender !== undefined && role === "user";
+
 /**
  * Rejects a post to a channel's conversation, because a model would assume that the channel had delivered it. It also
- * rejects one that would reach nobody: the conversation has only a group's copies, and no endpoint can pass it on.
+ * rejects one that would reach nobody: the conversation has only copies from a group's members, and no endpoint can pass it on.
  */
 async function checkPostable(person: Person, conversation: string): Promise<void> {
   await personSlice(person.pseudonym);
@@ -79,7 +82,7 @@ async function checkPostable(person: Person, conversation: string): Promise<void
   for await (const row of newestRows(person, person.tail.changed, conversation)) {
     if (row.json.includes('"account":') && isOfChannel(row))
       throw channelDenial(`The conversation "${conversation}"`, "post to");
-    if (row.origin?.includes(":") === true && messageOf(row).sender !== undefined) copies += 1;
+    if (row.origin?.includes(":") === true && isByMember(messageOf(row))) copies += 1;
     if (++count === RECENT_MESSAGES) break;
   }
   if (count === 0 || copies < count || person.partition.services.answerers?.hasEndpointFor(conversation) === true)

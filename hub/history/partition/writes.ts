@@ -228,7 +228,8 @@ export async function updateMessage(
     person.admit(by.caller, versionsOf(old) * bytes, versionsOf(old));
   }
   const attach = patch.attach && (await withAttachments(person, { files: patch.attach }, by)).files;
-  const isStop = patch.status === "interrupted" && isTurnReply(id) && person.partition.services.hubs.supports("stop");
+  const isAnswerInChat = isTurnReply(id) && old.account === undefined;
+  const isStop = patch.status === "interrupted" && isAnswerInChat && person.partition.services.hubs.supports("stop");
   const stored = isStop ? await findDetails(person, row.conversation) : undefined;
   if (isStop) person.partition.writer.keepTogether();
   let message = commitPatch(person, row, attach === undefined ? patch : { ...patch, attach }, old);

@@ -23,9 +23,9 @@ export const isAppended = ({ isInChat, isOwn }: Omit<Question, "position">): boo
 export const ownQuestionOf = ({ question, own }: Activity): Question | undefined =>
   question !== undefined && !isAppended(question) ? question : own;
 
-/** Returns whether a text repeats a question. The text of a turn ends with its last message. */
+/** Returns whether a text repeats a question. The text of a turn has its last message on a line of its own. */
 export const repeats = (text: string, { digest: [length, checksum] = [0, 0] }: Question): boolean =>
-  length > 0 && crc32(text.slice(-length)) === checksum;
+  length > 0 && (text.at(-length - 1) ?? "\n") === "\n" && crc32(text.slice(-length)) === checksum;
 
 export function placeOf(question: Question | undefined): Wait["place"] {
   if (question === undefined) return undefined;
