@@ -22,13 +22,7 @@ import { planSchedule } from "./plan/backups/backup-schedule.ts";
 import { backupPodsOf } from "./resources/backup-pod.ts";
 import { canonicalJson } from "./resources/hash.ts";
 import { ANNOTATION, LABEL } from "./resources/labels.ts";
-import {
-  isAlreadyExists,
-  isConflict,
-  isNamespaceTerminating,
-  isNotFound,
-  isRejected,
-} from "./runtime/api-error.ts";
+import { isAlreadyExists, isConflict, isNamespaceTerminating, isNotFound, isRejected } from "./runtime/api-error.ts";
 import type { ReconcileResult } from "./runtime/controller.ts";
 import type { EventRecorder } from "./runtime/events.ts";
 import { keyOf, type KubernetesObject, objectKey, RESOURCES, splitKey } from "./runtime/kubernetes-object.ts";
@@ -158,12 +152,7 @@ export class BackupReconciler {
   }
 
   /** Returns the object as it is after the write. */
-  #writeStatus<T extends Backup | Schedule>(
-    kind: string,
-    object: T,
-    status: object,
-    signal: AbortSignal,
-  ): Promise<T> {
+  #writeStatus<T extends Backup | Schedule>(kind: string, object: T, status: object, signal: AbortSignal): Promise<T> {
     const { name, namespace, uid, resourceVersion } = object.metadata;
     const header = { apiVersion: API_VERSION, kind, metadata: { name, namespace, uid, resourceVersion } };
     return writeKnownFields(status, async (known) => {

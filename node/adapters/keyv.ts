@@ -1,7 +1,6 @@
 import { createHash } from "node:crypto";
 import { ConcordError } from "../../common/errors.ts";
 import { optionsOf, textOf, unexpected } from "../client/store/checks.ts";
-import type { PageOptions } from "../client/store/reads.ts";
 import type { Row } from "../client/store/row.ts";
 import type { KeyValueStore } from "../client/store/store.ts";
 import { KEY_BYTES_MAX } from "../contract/rest-limits.ts";
@@ -9,10 +8,11 @@ import { KEY_BYTES_MAX } from "../contract/rest-limits.ts";
 export interface KeyvConcordOptions {
   /** All entries are stored under this prefix, and `clear` may delete any key there. @default "keyv/" */
   readonly prefix?: string | undefined;
+  /** Deletes an entry if its new value is too large or does not fit, so that a cache misses. @default false */
+  readonly deleteOnRejection?: boolean | undefined;
 }
 
 const PAGE_ROWS = 100;
-const KEYS_PAGE_ROWS = 1_000;
 const VALUE_REJECTED: readonly string[] = ["CONCORD_REQUEST_TOO_LARGE", "CONCORD_NO_SPACE", "CONCORD_TENANT_FULL"];
 const TAG = "text/plain; namespace=";
 /** Programs pass huge TTLs to mean "forever", and the store would reject them. */
@@ -34,14 +34,17 @@ export class KeyvConcord {
   namespace: string | undefined;
   readonly #store: KeyValueStore;
   readonly #prefix: string;
+  readonly #deletesOnRejection: boolean;
 
   /** @param store - an embedded store or a client. Keyv's `disconnect` leaves it open. */
   constructor(store: KeyValueStore, options?: KeyvConcordOptions) {
     if (typeof (store as Partial<KeyValueStore> | undefined)?.readText !== "function")
       throw unexpected("The first argument of KeyvConcord", store, "the awaited result of Concord.open or connect");
-    const { prefix = "keyv/" } = optionsOf("KeyvConcord", options, { prefix: true });
+    const known = { prefix: true, deleteOnRejection: true } as const;
+    const { prefix = "keyv/", deleteOnRejection } = optionsOf("KeyvConcord", options, known);
     if (textOf("prefix", prefix) === "") throw unexpected("prefix", prefix, 'a prefix such as "cache/"');
     this.#store = store;
+    this.#deletesOnRejection = deleteOnRejection === true;
     this.#prefix = prefix.endsWith("/") ? prefix : `${prefix}/`;
   }
 
@@ -67,8 +70,8 @@ export class KeyvConcord {
     const contentType = key.startsWith(`${this.namespace ?? ""}:`) ? tagOf(this.namespace) : undefined;
     const options = { ...(expires && { ttlMs: Math.max(1, Math.ceil(ttl)) }), ...(contentType && { contentType }) };
     await this.#store.put(stored, text, options).catch(async (error: unknown) => {
-      // Keyv 5 does not throw, so the program would go on reading the value that it meant to replace.
-      if (ConcordError.is(error) && VALUE_REJECTED.includes(error.code)) await this.delete(key).catch(() => false);
+      const isRejected = ConcordError.is(error) && VALUE_REJECTED.includes(error.code);
+      if (isRejected && this.#deletesOnRejection) await this.delete(key).catch(() => false);
       throw error;
     });
     return true;
@@ -81,12 +84,9 @@ export class KeyvConcord {
   async clear(): Promise<void> {
     const { namespace = "" } = this;
     const selection = this.#selection(namespace);
-    const own: Uint8Array[] = [];
-    let hasOthers = false;
-    for await (const row of namespace === "" ? [] : this.#rows(namespace, { keysOnly: true })) {
-      if (isIn(namespace, row)) own.push(row.keyBytes);
-      else hasOthers = true;
-    }
+    const rows = namespace === "" ? [] : await this.#store.list(selection, { keysOnly: true });
+    const own = rows.filter((row) => isIn(namespace, row)).map(({ keyBytes }) => keyBytes);
+    const hasOthers = own.length < rows.length;
     if (!hasOthers) await this.#store.delete(selection);
     for (let at = 0; hasOthers && at < own.length; at += PAGE_ROWS)
       await Promise.all(own.slice(at, at + PAGE_ROWS).map((key) => this.#store.delete(key)));
@@ -94,25 +94,20 @@ export class KeyvConcord {
 
   /** Yields the entries of one revision, a page at a time. */
   async *iterator<Value>(namespace?: string): AsyncGenerator<[string, Value], void> {
-    for await (const row of this.#rows(namespace, { limit: PAGE_ROWS })) {
-      if (!isIn(namespace, row)) continue;
-      const isShortened = row.keyBytes.includes(SHORTENED);
-      yield (isShortened ? entryIn(row.text()) : [row.key.slice(this.#prefix.length), row.text()]) as [string, Value];
-    }
+    let cursor: string | undefined;
+    do {
+      const page = await this.#store.page(this.#selection(namespace), { limit: PAGE_ROWS, cursor });
+      for (const row of page.rows.filter((each) => isIn(namespace, each))) {
+        const isShortened = row.keyBytes.includes(SHORTENED);
+        yield (isShortened ? entryIn(row.text()) : [row.key.slice(this.#prefix.length), row.text()]) as [string, Value];
+      }
+      cursor = page.cursor;
+    } while (cursor !== undefined);
   }
 
   /** Keyv subscribes to errors here. This store has no such events, because each call rejects with its own error. */
   on(): this {
     return this;
-  }
-
-  async *#rows(namespace: string | undefined, options: PageOptions): AsyncGenerator<Row, void> {
-    let cursor: string | undefined;
-    do {
-      const page = await this.#store.page(this.#selection(namespace), { limit: KEYS_PAGE_ROWS, ...options, cursor });
-      yield* page.rows;
-      cursor = page.cursor;
-    } while (cursor !== undefined);
   }
 
   /** A shortened key keeps its beginning, so that it stays within the prefix and its namespace. */

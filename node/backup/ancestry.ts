@@ -72,10 +72,10 @@ function relate(later: ClusterFacts, earlier: ClusterFacts): "replaces" | "fork"
   const isYounger = restoredAtMs > (other.origins.at(-1)?.restoredAtMs ?? Infinity) && !overlapOf(earlier, later);
   if (origin === undefined && overlap === undefined && !isYounger) return undefined;
 
-  // One ConcordCluster runs one cluster at a time, and so do the same machines unless both backups have grown.
+  if (overlap === "some") return "fork";
+  // Unless both backups have grown, one ConcordCluster runs one cluster at a time, and so do the same machines.
   const uid = later.state?.clusterUid ?? "";
   if (uid !== "" && uid === earlier.state?.clusterUid) return "replaces";
-  if (overlap === "some") return "fork";
   if (overlap === "none" && (origin === undefined || sharesMachines(later, earlier))) return "replaces";
   const hasMore = earlier.to.revision > (origin?.backupEnd ?? 0);
   return hasMore && (origin?.isContinuous === true || earlier.to.timeMs > restoredAtMs) ? "fork" : "replaces";

@@ -118,3 +118,7 @@ describe.each([
     for (const schema of schemas) expect(schema).toMatchObject({ type: "string", format: "binary" });
   });
 });
+
+test("the hub's schemas keep their names, which a second schema with the same content would take", () => {
+  expect(hubDocument(ROUTES)).toHaveProperty("components.schemas.HandOverRequest");
+});

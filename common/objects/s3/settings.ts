@@ -42,7 +42,7 @@ export async function settingsOf(bucket: string, env: Environment): Promise<Sett
       const services = file?.[`services.${profile["services"]}`];
       return services?.["s3.endpoint_url"] ?? profile["endpoint_url"];
     }));
-  const style = await styleOf(given(STYLE_VARIABLE));
+  const style = styleOf(given(STYLE_VARIABLE));
   const settings = { region: region ?? REGION_DEFAULT, endpoint: undefined, hasBucketInHost: false };
   if (endpoint === undefined) return { ...settings, pathStyle: style === "path" };
   const url = urlOf(endpoint);
@@ -52,13 +52,8 @@ export async function settingsOf(bucket: string, env: Environment): Promise<Sett
   return { ...settings, endpoint: url.href.replace(/\/+$/, ""), pathStyle: style !== "virtual" };
 }
 
-/** A profile's `addressing_style` applies unless the variable is set. Any value but the two styles means `auto` there. */
-async function styleOf(variable: string | undefined): Promise<string | undefined> {
-  if (variable === undefined)
-    return inProfile((profile, file) => {
-      const services = file?.[`services.${profile["services"]}`];
-      return services?.["s3.addressing_style"] ?? profile["s3.addressing_style"] ?? profile["addressing_style"];
-    });
+/** A profile's `addressing_style` does not apply, because a profile that was written for Amazon may be used elsewhere. */
+function styleOf(variable = "auto"): string {
   if (/^(auto|path|virtual)$/i.test(variable)) return variable.toLowerCase();
   throw new ConcordError("CONCORD_USAGE", `${STYLE_VARIABLE} is "${variable}", expected auto, path or virtual`);
 }

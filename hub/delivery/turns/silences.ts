@@ -32,7 +32,8 @@ const SEARCHED_ROWS = 1000;
 const timeOf = ({ time }: Message): number => Date.parse(time);
 
 /** A reply in `standby` does not count, because the other app says itself when it gives the conversation back. */
-export const isHumanReply = (message: Message): boolean => message.standby !== true && authorOf(message) === "agent" && sideOf(message) === "reply";
+export const isHumanReply = (message: Message): boolean =>
+  message.standby !== true && authorOf(message) === "agent" && sideOf(message) === "reply";
 
 /** Returns whether a turn is talk among the members of a group, none of which is addressed to the bot. */
 export async function isOverheard(context: Context, person: Person, messages: readonly Message[]): Promise<boolean> {

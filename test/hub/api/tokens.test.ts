@@ -145,3 +145,15 @@ test("each caller has its own rate, which rejected requests of others do not use
   expect(Number(headers.get("retry-after"))).toSatisfy((seconds: number) => seconds >= 1 && seconds <= 60);
   expect((await at.call(undefined, "GET /readyz")).status).toBe(200);
 });
+
+test("waiting for the end of a lease does not count against a rate", async () => {
+  await using at = await startTestHub({ userRate: 1 });
+  await at.delivery.endpoints.put("bot", { pull: true });
+  const bot = await at.user("bot", "write hub/endpoint/bot");
+  const statuses = [];
+  for (const route of ["wait", "wait", "extend", "extend"]) {
+    const body = route === "wait" ? { lease: "ended" } : { leases: [] };
+    statuses.push((await at.call(bot, `POST /v1/endpoints/bot/${route}`, body)).status === 429);
+  }
+  expect(statuses).toEqual([false, false, false, true]);
+});

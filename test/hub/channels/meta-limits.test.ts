@@ -117,6 +117,20 @@ test.each([MockMessenger, MockInstagram])(
   },
 );
 
+test("neither an edit nor a reply in standby affects the bot, which answers once it has control again", async () => {
+  const hub = await startWith(new MockMessenger(), { detectGreetings: false });
+  const { mock, delivery } = hub;
+  await delivery.endpoints.put("bot", { pull: true });
+  await hub.deliver(mock.event(ANN, { message_edit: { mid: "m_1", text: "Edited", num_edit: 1 } }, "standby"));
+  const echo = { recipient: { id: ANN }, message: { mid: "m_2", is_echo: true, text: "Solved" } };
+  await hub.deliver(mock.event(mock.id, echo, "standby"));
+  expect(await hub.engine.getPerson(`messenger:${ANN}`)).not.toHaveProperty("waitingSince");
+  for (const list of ["standby", "messaging"])
+    await hub.deliver(mock.event(ANN, { message: { mid: "m_3", text: "Another question" } }, list));
+  const { items } = await delivery.turns.next("bot", { quietMs: 0, silenceMs: 60_000 });
+  expect(items).toMatchObject([{ text: "Another question" }]);
+});
+
 test("a field that Meta refuses stops neither the account nor the other fields", async () => {
   const mock = new MockMessenger();
   const when = ({ fields }: { fields: Record<string, unknown> }) =>

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import type { Hub, Turn } from "../../../hub/client/index.ts";
 import { HubCluster } from "../../support/hub/cluster.ts";
+import { until } from "../../support/wait.ts";
 import { gate, Shop, startBot } from "../bots/shop.ts";
 import { CONNECTS } from "../client/clients.ts";
 
@@ -122,4 +123,24 @@ test("a model gets the content of documents only on request", async () => {
   await shop.idle();
   const parts = ["map.pdf", "Tromsø", "Bodø!", btoa("%PDF")];
   expect(contexts.map((context) => parts.filter((part) => context.includes(part)).length)).toEqual([1, 3, 4]);
+});
+
+test("on a channel, a bot can interrupt its own answer and send another", async () => {
+  const shop = await Shop.open();
+  const telegram = await shop.telegram();
+  await shop.bot(async (turn) => {
+    const open = async () => (await shop.hub.list(turn.person)).items.find(({ status }) => status === "open");
+    const failing = (async function* () {
+      yield "Once";
+      await until(open);
+      throw new Error("The model is down");
+    })();
+    await turn.reply(failing).catch(() => undefined);
+    await shop.hub.update(turn.person, (await until(open)).id, { status: "interrupted" });
+    await turn.reply("Sorry");
+  });
+  telegram.say("7", { text: "Hi" });
+  await expect
+    .poll(async () => (await shop.hub.list("telegram:7")).items[0])
+    .toMatchObject({ text: "Sorry", status: "sent" });
 });

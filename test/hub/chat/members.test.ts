@@ -69,6 +69,13 @@ test("a post is rejected while its group is not open, unless a bot could answer 
   await hub.root.deleteEndpoint("bot");
 });
 
+test("a person can answer an announcement", async () => {
+  await hub.root.append("news", { conversation, sender: "Shop", role: "assistant", text: "Welcome", copyTo: ["gus"] });
+  await expect.poll(() => hub.texts("gus")).toEqual(["Welcome"]);
+  await (await hub.as("gus")).append("gus", { conversation, text: "Where is my parcel?" });
+  expect(await hub.root.getPerson("gus")).toHaveProperty("waitingSince");
+});
+
 test("an erased member leaves the group, and an erased group leaves its texts without broken files", async () => {
   const { ann, bob, anns, bobs } = await groupOf("gone");
   const file = await anns.upload(ann, new Blob(["plan"]), { name: "plan.txt" });

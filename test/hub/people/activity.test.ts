@@ -124,6 +124,7 @@ test("a handover starts no wait in a conversation that a bot has answered earlie
 test.each([
   ["Hello\nI need a human", "support"],
   ["The customer asks for a human", "support,agent"],
+  ["For my second order, I need a human", "support,agent"],
 ])("a reply in the web chat ends the wait, although a bot has noted %j elsewhere", async (text, before) => {
   await using rig = await TestHistory.open();
   const { engine } = rig;

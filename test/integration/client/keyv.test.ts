@@ -78,9 +78,12 @@ test("a namespace does not include one whose name continues after a colon", asyn
   expect(await store.count({ prefix: "nested/users:old:bob" })).toBe(1);
 });
 
-test("a value that is too large does not leave the old one in the cache", async () => {
-  const keyv = new Keyv(new KeyvConcord(store, { prefix: "large/" })).on("error", () => undefined);
+test.for([
+  [{}, "old"],
+  [{ deleteOnRejection: true }, undefined],
+] as const)("with %j, a value that is too large leaves %s", async ([options, left]) => {
+  const keyv = new Keyv(new KeyvConcord(store, { prefix: "large/", ...options })).on("error", () => undefined);
   await keyv.set("page", "old");
   expect(await keyv.set("page", "x".repeat(2 << 20))).toBe(false);
-  expect(await keyv.get("page")).toBeUndefined();
+  expect(await keyv.get("page")).toBe(left);
 });

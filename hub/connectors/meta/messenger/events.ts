@@ -170,7 +170,9 @@ export function readMessengerEntry(entry: unknown, platform: Platform): ChannelE
   const readStandby = (item: unknown): ChannelEvent[] => {
     const fallback = notice("standby")(item);
     const events = readItem(item, accountId, platform).map((event) =>
-      event.kind === "message" || event.kind === "echo" || event.kind === "edit" ? { ...event, standby: true as const, native: fallback.native } : event,
+      event.kind === "message" || event.kind === "echo" || event.kind === "edit"
+        ? { ...event, standby: true as const, native: fallback.native }
+        : event,
     );
     return events.length > 0 ? events : [fallback];
   };

@@ -192,7 +192,8 @@ export class JsonLinesReader {
     }
     // A message from a history stays as it was stored.
     const isStored = typeof position === "number" && changed !== undefined;
-    for (const name of isStored && person !== undefined && fields["status"] !== undefined ? LOCAL : []) Reflect.deleteProperty(extra, name);
+    for (const name of isStored && person !== undefined && fields["status"] !== undefined ? LOCAL : [])
+      Reflect.deleteProperty(extra, name);
     for (const name of Object.keys(extra)) yield { note: `The field ${JSON.stringify(name)} was kept in "content".` };
     // Other programs name the writer in a field of their own, such as `author` or `type`.
     const isSaid = (fields["role"] ?? fields["sender"]) !== undefined || Object.keys(extra).length > 0;
