@@ -175,6 +175,8 @@ function operationOf(route: Route): object {
     },
     responses: {
       [statusOf(route)]: success,
+      ...("Range" in headers && { 206: { ...success, description: "The requested range" } }),
+      ...("If-None-Match" in headers && { 304: { description: "Not modified" } }),
       default: { description: "An error", content: contentOf({ "application/problem+json": Problem }) },
     },
   };

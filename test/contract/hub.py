@@ -40,6 +40,20 @@ def new_person() -> dict[str, str]:
     return {"person": person, "id": file["id"], "name": "parcel"}
 
 
+def new_chat() -> dict[str, str]:
+    """Creates a conversation whose question has an answer."""
+    person = new_name()
+    messages = [{"id": role, "conversation": "chat", "role": role, "text": "Hello"} for role in ("user", "assistant")]
+    call("POST", f"/v1/people/{person}/messages", json={"messages": messages})
+    return {"person": person, "name": "chat"}
+
+
+def new_group() -> dict[str, str]:
+    names = new_chat()
+    call("PATCH", f"/v1/people/{names['person']}/conversations/chat", json={"members": [new_name()]})
+    return names
+
+
 def new_account(kind: str = "sandbox") -> dict[str, str]:
     """Creates an account. A sandbox also gets a message that fails."""
     name = new_name()
@@ -70,6 +84,13 @@ def new_lease() -> dict[str, str]:
     return {**names, "lease": page["items"][0]["lease"]}
 
 
+def new_ended_lease() -> dict[str, str]:
+    """Creates a lease for which `wait` returns at once."""
+    names = new_lease()
+    call("POST", f"/v1/endpoints/{names['name']}/confirm", json={"leases": [names["lease"]]})
+    return names
+
+
 def new_campaign() -> dict[str, str]:
     """Creates a campaign with a message that is scheduled for tomorrow."""
     name = new_name()
@@ -79,7 +100,7 @@ def new_campaign() -> dict[str, str]:
     return {"name": name, "person": message["person"], "id": message["id"]}
 
 
-TURN_OPERATIONS = ("next", "extend", "confirm", "fail", "handOver", "reply", "context")
+TURN_OPERATIONS = ("next", "extend", "confirm", "fail", "handOver", "reply", "context", "wait")
 SEEDS = {
     "/v1/people/": new_person,
     "/v1/campaigns/": new_campaign,
@@ -150,7 +171,7 @@ def seed(case: Case) -> None:
     hooks.narrow(case, QUERIES.get(operation, {}), {"messages": [valid]} if is_batch else valid)
     body = case.body
     if operation in TURN_OPERATIONS:
-        names = shared(new_turn if operation == "next" else new_lease)
+        names = shared({"next": new_turn, "wait": new_ended_lease}.get(operation, new_lease))
         hooks.set_names(case, names)
         for field in ("lease", "leases"):
             hooks.pin(body, field, names.get("lease", "lease"))
@@ -175,6 +196,15 @@ def seed(case: Case) -> None:
         call("POST", f"/v1/people/{other}/messages", json={"text": "Hello"})
         hooks.pin(body, "person", other)
         hooks.set_names(case, {"other": other})
+    elif operation in ("markRead", "regenerate", "chooseVersion"):
+        hooks.set_names(case, shared(new_chat))
+        hooks.pin(body, "message", "assistant")
+    elif operation == "listMembers":
+        hooks.set_names(case, shared(new_group))
+    elif operation == "forwardFile":
+        source = new_person()
+        hooks.pin(body, "from", source["person"])
+        hooks.pin(body, "id", source["id"])
     elif operation == "addNote":
         hooks.pin(body, "id", new_name())
     elif operation == "cancel":

@@ -42,7 +42,7 @@ const ADDITIONS: Readonly<Record<string, Reason>> = {
   '"list" args.around': "around",
   [callOf("audience")]: "audience",
   '"updatePerson" args.conversation': "conversationWaits",
-  ...same("standby", [...fieldsOf("standby"), ...eventsWith("standby")]),
+  ...same("standby", [...fieldsOf("standby"), ...eventsWith("standby"), "channelEvent(kind=edit).standby"]),
   ...same("autoPause", [
     ...fieldsOf("autoPause", "error.pausedCampaign", "channelChange.error.pausedCampaign"),
     ...["concernsAll", "error.pausedCampaign"].map((name) => `channelEvent(kind=receipt).${name}`),

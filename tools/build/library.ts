@@ -95,14 +95,32 @@ const withoutMessages: Plugin = {
   transform: (code, id) =>
     id.endsWith("common/errors.ts")
       ? code
-          .replace(/(CONCORD_(\w+): (?:failed\(|\{\s+message:)\s*)(["']).*\3/g, (row, start: string, name: string) =>
+          .replace(/(CONCORD_(\w+): (?:failed\(|\{\s+message:)\s*)(["']).*?\3/g, (row, start: string, name: string) =>
             DEFAULT_MESSAGES.includes(name) ? row : `${start}""`,
           )
           .replace("ERROR_TABLE[code].message", "(ERROR_TABLE[code].message || code)")
       : code,
 };
 
-export const BROWSER_PLUGINS: Plugin[] = [disposalSymbols, withoutMessages, withoutStatuses];
+/** Matches the rows that say only that a request has failed for good, and those of features that a hub does not use. */
+const PLAIN_ROWS =
+  /CONCORD_(?:\w+: failed\(\s*"",?\s*\)|(?:ELECTION|LEARNER|WOULD|TRANSFER|CHANGE)_\w+: failed\([^)]*\)),/g;
+const LOOKUPS = {
+  "ERROR_TABLE[code]": '(ERROR_TABLE[code] ?? failed(""))',
+  "ERROR_TABLE[this.code]": '(ERROR_TABLE[this.code] ?? failed(""))',
+  "isErrorCode(code)": "/^CONCORD_/.test(code)",
+  ".find(isErrorCode)":
+    '.find((code) => isErrorCode(code) || (/^CONCORD_/.test(code) && problem.outcome === "failed" && !problem.retryable))',
+};
+
+/** A page needs no row for an error that the response itself describes as a plain failure. */
+const withoutPlainRows: Plugin = {
+  name: "without-plain-rows",
+  transform: (code) =>
+    Object.entries(LOOKUPS).reduce((text, [old, now]) => text.replaceAll(old, now), code.replace(PLAIN_ROWS, "")),
+};
+
+export const BROWSER_PLUGINS: Plugin[] = [disposalSymbols, withoutMessages, withoutStatuses, withoutPlainRows];
 
 /** Bundles an export for runtimes without the modules of Node.js, and returns the modules in it. */
 async function bundleForBrowsers(directory: string, input: string, name: string): Promise<string[]> {

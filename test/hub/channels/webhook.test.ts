@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import { loadConnectors } from "../../../hub/connectors/load.ts";
 import { webhook } from "../../../hub/connectors/webhook.ts";
+import { ROOT } from "../../repository/documents.ts";
 import { Child } from "../../support/child.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
@@ -15,7 +16,7 @@ import { MockService } from "./webhook-mock.ts";
 const folder = temporaryFolder();
 
 /** Saves the example of a page, so that the tested code is the documented code. */
-function saveExample(page: string, adapt = (code: string) => code): string {
+function saveExample(page: string, adapt: (code: string) => string): string {
   const text = readFileSync(new URL(`../../../docs/hub/channels/${page}.md`, import.meta.url), "utf8");
   const path = join(folder, `${page}.mjs`);
   writeFileSync(path, adapt(/^```js\n(.+?)^```$/ms.exec(text)?.[1] ?? ""));
@@ -23,7 +24,7 @@ function saveExample(page: string, adapt = (code: string) => code): string {
 }
 
 const hub = await startTestHub({
-  delivery: { connectors: await loadConnectors([saveExample("custom")]), testing: { retryMs: 10 } },
+  delivery: { connectors: await loadConnectors([join(ROOT, "examples/sms-connector.mjs")]), testing: { retryMs: 10 } },
 });
 const service = await new MockService().start();
 const rest = restOf(hub);

@@ -1,7 +1,9 @@
 import { join, relative } from "node:path";
+import { pathToFileURL } from "node:url";
 import { gzipSync } from "node:zlib";
 import { rolldown } from "rolldown";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { ERROR_TABLE } from "../../../common/errors.ts";
 import * as browser from "../../../hub/client/browser.ts";
 import * as node from "../../../hub/client/index.ts";
 import { BROWSER_PLUGINS } from "../../../tools/build/library.ts";
@@ -39,4 +41,24 @@ test("the entry for Node.js loads neither the schemas nor the engine", async () 
 
 test("both entries have the same exports", () => {
   expect(Object.keys(browser).sort()).toEqual(Object.keys(node).sort());
+});
+
+test("the built client for browsers reports the hub's errors as the table does", async () => {
+  const built = pathToFileURL(join(CLIENT, "../../dist/library/hub.browser.js")).href;
+  const { connect, ConcordError } = (await import(built)) as typeof import("../../../hub/client/browser.ts");
+  const fetched = vi.spyOn(globalThis, "fetch");
+  onTestFinished(() => fetched.mockRestore());
+  for (const [code, { http: status, retryable, outcome }] of Object.entries(ERROR_TABLE)) {
+    if (/_(ELECTION|LEARNER|WOULD|TRANSFER|CHANGE)_/.test(code)) continue;
+    expect(new ConcordError(code as never)).toMatchObject({ code, retryable, outcome });
+    if (retryable || outcome !== "failed" || status >= 429) continue;
+    fetched.mockImplementation(() =>
+      Promise.resolve(Response.json({ code, detail: "No", retryable, outcome }, { status })),
+    );
+    await expect(connect({ url: "http://127.0.0.1:1", token: "t" })).rejects.toMatchObject({
+      code,
+      retryable,
+      outcome,
+    });
+  }
 });
