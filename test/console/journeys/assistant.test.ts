@@ -121,7 +121,8 @@ test("messages that are written during an outage outlast a reload, and arrive on
     await page.reload();
     await sees(page.locator("main"), "Connecting");
   });
-  await answered(page, /You wrote: three/);
+  // The messages can be spread over any number of turns.
+  await answered(page, /You wrote:(\s+(one|two))*\s+three/);
   const { items } = await hub.engine.list("user:ann");
   const questions = items.flatMap(({ role, text }) => (role === "user" ? [text] : []));
   expect(questions.reverse()).toEqual(["Hello", "one", "two", "three"]);
