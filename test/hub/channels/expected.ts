@@ -91,8 +91,9 @@ export async function expectStored(
   await player.deliver(body);
   const after = await player.messages();
   const added = after.filter(({ id, person }) => !before.some((old) => old.id === id && old.person === person));
-  const written = added.filter(({ role }) => role !== "system");
-  const notices = added.filter(({ role }) => role === "system");
+  // Like a notice, a message in standby is kept, but must not be answered.
+  const notices = added.filter(({ role, standby }) => role === "system" || standby === true);
+  const written = added.filter((message) => !notices.includes(message));
   for (const message of after) expectDescribed(message);
 
   for (const event of events) {

@@ -95,7 +95,11 @@ export class Model {
       for (const old of history.live.filter(({ group, copyTo = [] }) => [group, ...copyTo].includes(person))) {
         const message = { ...old, changed: history.nextChange };
         if (message.copyTo !== undefined) message.copyTo = message.copyTo.filter((name) => name !== person);
-        if (message.group === person) delete message.group;
+        if (message.group === person) {
+          delete message.group;
+          delete message.files;
+          message.copied = true;
+        }
         history.versions.push(message);
         history.messages.set(message.id, message);
       }
