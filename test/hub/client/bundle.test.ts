@@ -4,6 +4,7 @@ import { gzipSync } from "node:zlib";
 import { rolldown } from "rolldown";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ERROR_TABLE } from "../../../common/errors.ts";
+import type * as Browser from "../../../hub/client/browser.ts";
 import * as browser from "../../../hub/client/browser.ts";
 import * as node from "../../../hub/client/index.ts";
 import { BROWSER_PLUGINS } from "../../../tools/build/library.ts";
@@ -45,7 +46,7 @@ test("both entries have the same exports", () => {
 
 test("the built client for browsers reports the hub's errors as the table does", async () => {
   const built = pathToFileURL(join(CLIENT, "../../dist/library/hub.browser.js")).href;
-  const { connect, ConcordError } = (await import(built)) as typeof import("../../../hub/client/browser.ts");
+  const { connect, ConcordError } = (await import(built)) as typeof Browser;
   const fetched = vi.spyOn(globalThis, "fetch");
   onTestFinished(() => fetched.mockRestore());
   for (const [code, { http: status, retryable, outcome }] of Object.entries(ERROR_TABLE)) {
