@@ -12,7 +12,7 @@ const TAGS = [
 const LONE_END = "</think>";
 const STEP_ENDS = ["tool-call", "finish-step", "finish"];
 
-/** What a worker has learned about its model. */
+/** The properties of a model that its worker has detected. */
 export interface Habits {
   omitsOpeningTag?: true;
 }

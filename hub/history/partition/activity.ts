@@ -169,7 +169,7 @@ function addQuestion(activity: Activity, waits: Wait[], message: Message, isOwn:
   // A bot that keeps its own record of the conversation copies the question there.
   if (isBesideOwn && repeats(message.text ?? "", own)) return;
   if ((activity.question ?? message).conversation !== message.conversation) activity.hasSeveral = true;
-  // What the application appends does not change where the person reads.
+  // A message that the application appends does not change the conversation that the person reads.
   const question = own === undefined || isBesideOwn ? given : { ...own, position: stamp.position };
   activity.question = question;
   if (isBesideOwn || activity.own !== undefined) activity.own = isBesideOwn ? own : undefined;

@@ -66,7 +66,7 @@ export function recoverableCondition(observed: Observed): ConditionValue {
   if (wanted.length === 0) return observed.cluster.spec.replicas === 0 ? meanwhile : unknown("NotChecked");
   if (wanted.some((search) => resultOf(observed, search) === undefined)) return meanwhile;
 
-  // A check that has no room says nothing about the backups.
+  // If a quota or the scheduler blocks a check, the state of the backups is unknown.
   for (const progress of wanted.map(({ job }) => progressOf(observed, job)))
     if (progress.type === "stuck" && NO_ROOM.has(progress.reason)) return unknown("NotChecked", progress.message);
 
