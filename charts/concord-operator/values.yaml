@@ -38,9 +38,15 @@ clusterDomain: cluster.local
 # Maximum number of concurrent reconciles per controller.
 concurrency: 4
 
-# Without leader election, run one replica. An upgrade then stops the old operator before it starts the new one.
+# Without leader election, run one replica and set `strategy`. Otherwise an upgrade briefly runs two operators, which
+# undo each other's changes.
 leaderElection:
   enabled: true
+
+# The Deployment's strategy. `{ type: Recreate }` stops the old operator first. Server-side apply cannot switch an
+# existing Deployment to that, but accepts `{ rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } }`, with which Helm 3's
+# `--wait` does not wait for the pod.
+strategy: {}
 
 logging:
   level: info

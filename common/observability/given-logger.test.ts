@@ -10,3 +10,16 @@ test("pino and its children get the fields, and other loggers stay as they are",
   expect(lines).toMatchObject([{ msg: "Failed", part: "store", event: "test.failed", err: { message: "why" } }]);
   expect(withMessageFirst(console)).toBe(console);
 });
+
+test("a pino logger that already swaps the arguments keeps the fields", () => {
+  const lines: unknown[] = [];
+  const destination = { write: (line: string) => void lines.push(JSON.parse(line)) };
+  const plain = pino({}, destination);
+  const replaced = Object.assign(plain.child({}), { info: (text, fields) => plain.info(fields, text) });
+  function logMethod([text, fields], method) {
+    method.call(this, fields, text);
+  }
+  for (const logger of [replaced, pino({ hooks: { logMethod } }, destination)])
+    withMessageFirst<Logger>(logger).info("Ready", { event: "test.ready" });
+  expect(lines).toMatchObject([0, 1].map(() => ({ msg: "Ready", event: "test.ready" })));
+});

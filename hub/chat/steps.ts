@@ -1,6 +1,6 @@
 import { utf8Length } from "../../common/text/utf8.ts";
 
-// Adds a model's reasoning and tool calls to an answer, as `content.steps`.
+// Adds a model's reasoning and tool calls to an answer, as `content.concordSteps`.
 
 export interface StepOptions {
   /** Shows the model's reasoning. @default false */
@@ -92,10 +92,10 @@ class Steps {
     return true;
   }
 
-  contentAt(length: number): { steps: Step[] } {
+  contentAt(length: number): { concordSteps: Step[] } {
     for (const step of this.#all) step.at ??= length;
     const repaired = (_: string, value: unknown): unknown => (typeof value === "string" ? value.toWellFormed() : value);
-    return JSON.parse(JSON.stringify({ steps: this.#all }, repaired)) as { steps: Step[] };
+    return JSON.parse(JSON.stringify({ concordSteps: this.#all }, repaired)) as { concordSteps: Step[] };
   }
 
   #shown(value: unknown): unknown {

@@ -63,7 +63,7 @@ export function toUIMessage(
 }
 
 function writtenParts({ text = "", content, status, role }: ChatMessage): Part[] {
-  const { steps } = Object(content) as { steps?: unknown };
+  const { concordSteps: steps } = Object(content) as { concordSteps?: unknown };
   const parts: Part[] = [];
   let from = 0;
   const addText = (to: number): void => {

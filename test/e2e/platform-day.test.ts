@@ -302,11 +302,12 @@ scenario("a search that is no longer needed is deleted", {}, async () => {
   return {};
 });
 
-scenario("without leader election, an upgrade never runs two operators", {}, async () => {
+scenario("without leader election, a strategy keeps an upgrade from running two operators", {}, async () => {
   const upgrade = (values: object) => installChart("concord-operator", OPERATOR_NAMESPACE, stage.image, values);
   const counts = new Set<number>();
   let isDone = false as boolean;
-  const upgraded = upgrade({ leaderElection: { enabled: false } }).finally(() => (isDone = true));
+  const strategy = { rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } };
+  const upgraded = upgrade({ leaderElection: { enabled: false }, strategy }).finally(() => (isDone = true));
   const isRunning = ({ status }: KubeObject): boolean => status?.["phase"] === "Running";
   const observed = pollFor(
     "the upgrade",

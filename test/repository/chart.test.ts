@@ -72,6 +72,11 @@ const OPTIONS: Readonly<Record<string, Option>> = {
     shown: (o) => o.container("args"),
     as: containing("--leader-election=false"),
   },
+  strategy: {
+    value: { type: "Recreate" },
+    shown: (o) => o.at("Deployment", "spec.strategy"),
+    as: { type: "Recreate" },
+  },
   "tracing.endpoint": {
     value: "http://collector:4318",
     shown: (o) => o.container("args"),
@@ -138,6 +143,12 @@ const OPTIONS: Readonly<Record<string, Option>> = {
 describeOptions(chart, OPTIONS);
 
 describe.skipIf(helm === undefined)("the chart", () => {
+  it("keeps the default strategy without leader election, so that a wait still needs a ready pod", () => {
+    const deployment = render("--set=leaderElection.enabled=false").find(({ kind }) => kind === "Deployment");
+    expect(deployment).toHaveProperty("spec.replicas");
+    expect(deployment).not.toHaveProperty("spec.strategy");
+  });
+
   it("renders the same objects as the plain manifest", () => {
     const withoutHelm = (object: Rendered) => ({ ...object, metadata: { ...object.metadata, labels: {} } });
     const key = ({ kind, metadata }: Rendered) => `${kind} ${metadata.name}`;

@@ -94,6 +94,7 @@ const Values = closed(
       description: "Maximum number of concurrent reconciles per controller.",
     }),
     leaderElection: closed({ enabled: Type.Boolean() }, "Needed for more than one replica."),
+    strategy: Type.Object({}, { description: "apps/v1 DeploymentStrategy" }),
     logging: closed({ level: Type.Enum(["trace", "debug", "info", "warn", "error", "fatal"]) }, "Logs are JSON lines."),
     tracing: closed(
       {

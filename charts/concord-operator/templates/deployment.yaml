@@ -7,12 +7,9 @@ metadata:
     {{- include "concord-operator.labels" . | nindent 4 }}
 spec:
   replicas: {{ .Values.replicaCount }}
-  {{- if not .Values.leaderElection.enabled }}
-  # Without leader election, two operators would undo each other's changes. Server-side apply cannot switch an existing
-  # Deployment to Recreate, because it keeps the defaulted rollingUpdate.
+  {{- with .Values.strategy }}
   strategy:
-    type: RollingUpdate
-    rollingUpdate: { maxSurge: 0, maxUnavailable: 100% }
+    {{- toYaml . | nindent 4 }}
   {{- end }}
   selector:
     matchLabels:

@@ -43,6 +43,8 @@ export class Lease {
   readonly startedMs = performance.now();
   /** The ids of the streamed replies that this attempt has started and not completed. */
   readonly streams = new Set<string>();
+  /** Those of the streams that a caller has interrupted. */
+  readonly interrupted = new Set<string>();
   /** The hub has refused the last reply or the context, for a reason that is not the worker's. */
   isRefused = false;
   /** The number of replies that this attempt has completed, or has found complete. */

@@ -267,6 +267,11 @@ export class Leases {
     }
   }
 
+  noteInterruption(offer: Offer, id: string): void {
+    const lease = this.#byOffer.get(offer);
+    if (lease?.streams.has(id) === true) lease.interrupted.add(id);
+  }
+
   get #isOutage(): boolean {
     return this.#failing.size >= OUTAGE_PEOPLE;
   }

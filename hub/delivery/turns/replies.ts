@@ -10,6 +10,7 @@ import {
   type Person,
   type Row,
   rowAt,
+  stopAnswer,
 } from "../../history/internal.ts";
 import type { Context } from "../context.ts";
 import { acceptFor, type SendOptions } from "../send/submission.ts";
@@ -65,6 +66,11 @@ export async function storeReply(
     if (Object.keys(others).length > 0 || (steps !== undefined && lease.source.account !== undefined))
       throw invalidArgument("reply has a delta and other content, expected one");
     if (row === undefined || !lease.streams.has(row.id)) throw notStarted();
+    // An interruption is a Stop only if the stream goes on. A bot whose model has failed ends its own answer this way.
+    if (row.status !== "open" && lease.interrupted.has(row.id) && context.engine.hubs.supports("stop")) {
+      await stopAnswer(person, row, lease.group.last);
+      throw lostLease();
+    }
     const isLast = status === "complete";
     // The history interrupts a stream that is idle for long, as during a slow tool call.
     if (row.status !== "open") await takeOver(person, lease, row, { ...messageOf(row), status: "open" });
@@ -87,7 +93,7 @@ export async function storeReply(
     : takeOver(person, lease, row, content);
 }
 
-const isSteps = (content: unknown): boolean => typeof content === "object" && content !== null && "steps" in content;
+const isSteps = (content: unknown): boolean => "concordSteps" in Object(content);
 
 const canTakeOver = (old: Message, content: Content): boolean =>
   old.format === content.format &&
@@ -102,6 +108,7 @@ async function takeOver(
 ): Promise<Message> {
   if (status !== "open" && text === "") throw invalidArgument("reply is empty, expected text");
   lease.streams.add(row.id);
+  lease.interrupted.delete(row.id);
   // The steps of the abandoned attempt must not stay beside the new text.
   const old = messageOf(row);
   const steps = old.account === undefined && (isSteps(content) || isSteps(old.content)) && { content: content ?? null };

@@ -30,6 +30,7 @@ import { askedAt, startsTurn } from "./grouping.ts";
 import { isAbout, laneFor, lanesOf, topicOf } from "../queue/turn-lanes.ts";
 import { type Lease, lostLease, partitionIn, type Terms } from "./lease.ts";
 import { type LeaseHooks, Leases } from "./leases.ts";
+import type { Offer } from "./offers.ts";
 import { alternating, contextOf, type Selected, selectMessages, withLinked } from "./model-context.ts";
 import { noteRejection } from "./rejected-pictures.ts";
 import { storeReply } from "./replies.ts";
@@ -218,9 +219,18 @@ export class Turns implements PulledStep, Answerers {
 
   /** Offers the turns again. The history then shows that they were stopped, also to a hub that takes over. */
   stopAnswers(personId: string, conversation: string, upTo: number): void {
+    for (const [leases, offer] of this.#takenOffers(personId))
+      if (offer.task.order <= upTo && isAbout(offer.task, conversation)) leases.withdraw(offer);
+  }
+
+  noteInterruption(personId: string, id: string): void {
+    for (const [leases, offer] of this.#takenOffers(personId)) leases.noteInterruption(offer, id);
+  }
+
+  *#takenOffers(personId: string): Generator<[Leases, Offer]> {
     for (const leases of this.#leases.values())
       for (const offer of lanesOf(personId).flatMap((lane) => leases.offers.all.get(lane) ?? []))
-        if (offer.isTaken && offer.task.order <= upTo && isAbout(offer.task, conversation)) leases.withdraw(offer);
+        if (offer.isTaken) yield [leases, offer];
   }
 
   hasEndpointFor(conversation: string): boolean {

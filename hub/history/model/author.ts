@@ -11,13 +11,10 @@ export const AUTHOR_FIELDS = [
 ];
 type Facts = Pick<Message, (typeof AUTHOR_FIELDS)[number]>;
 
-/** Matches the ids that `replyId` gives to the replies of turns, and captures their last change and the fallback slot. */
-const TURN_REPLY = /^re_\d+_(\d+)_(fallback_)?/;
+/** Matches the ids that `replyId` gives to the replies of turns, and captures the fallback slot. */
+const TURN_REPLY = /^re_\d+_\d+_(fallback_)?/;
 
 export const isTurnReply = (id: string): boolean => TURN_REPLY.test(id);
-
-/** Returns the number of the last change that the reply of a turn answers. */
-export const answeredBy = (id: string): number => Number(TURN_REPLY.exec(id)?.[1]);
 
 /** Returns whether a message was sent in bulk or on a schedule, and so not in response to anything. */
 export const isPlanned = ({ bulk, campaign, time, sendAt = time }: Facts): boolean =>
@@ -29,7 +26,7 @@ export function authorOf(message: Facts): Author {
   if (postedBy !== undefined) return postedBy === "human" ? "agent" : automatic === true ? "automatic" : "bot";
   if (direction === undefined ? role === "user" : direction === "in") return "customer";
   if (direction === undefined && role !== "assistant") return role === "system" ? "automatic" : "unknown";
-  const [turn, , fallback] = TURN_REPLY.exec(id) ?? [];
+  const [turn, fallback] = TURN_REPLY.exec(id) ?? [];
   if (fallback !== undefined || transactional === true || isPlanned(message)) return "automatic";
   if (turn !== undefined) return "bot";
   if (sender !== undefined) return "agent";

@@ -54,6 +54,8 @@ export interface Services extends JournalStorage {
 export interface Answerers {
   /** Ends the running turns of a conversation up to a change. The caller holds the person's lock. */
   stopAnswers(personId: string, conversation: string, upTo: number): void;
+  /** Tells the turn that writes this answer that a caller has interrupted it. */
+  noteInterruption(personId: string, id: string): void;
   hasEndpointFor(conversation: string): boolean;
 }
 

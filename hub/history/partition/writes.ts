@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { isoTime } from "../../../common/text/iso-time.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Acting, Appended, AppendOptions, UpdateOptions } from "../model/backend.ts";
-import { answeredBy, isTurnReply } from "../model/author.ts";
+import { isTurnReply } from "../model/author.ts";
 import type { Period, PersonKey } from "../keys/keys.ts";
 import {
   canonicalText,
@@ -26,8 +26,6 @@ import {
   placeOf,
   withOfferedChoice,
 } from "./own-messages.ts";
-import { commitStop } from "./conversation/answers.ts";
-import { findDetails } from "./conversation/details.ts";
 import type { Person } from "./person.ts";
 import { attachmentsInUse, findRow, findRows } from "./reads.ts";
 import { attachmentsOf, hasContent, isLive, isWithin, markOf, messageOf, type Row, withRole } from "../model/row.ts";
@@ -228,15 +226,9 @@ export async function updateMessage(
     person.admit(by.caller, versionsOf(old) * bytes, versionsOf(old));
   }
   const attach = patch.attach && (await withAttachments(person, { files: patch.attach }, by)).files;
-  const isAnswerInChat = isTurnReply(id) && old.account === undefined;
-  const isStop = patch.status === "interrupted" && isAnswerInChat && person.partition.services.hubs.supports("stop");
-  const stored = isStop ? await findDetails(person, row.conversation) : undefined;
-  if (isStop) person.partition.writer.keepTogether();
-  let message = commitPatch(person, row, attach === undefined ? patch : { ...patch, attach }, old);
-  if (stored !== undefined) {
-    commitStop(person, stored, [person.tail.find(id) ?? row], Math.min(answeredBy(id), person.tail.changed));
-    message = messageOf(person.tail.find(id) ?? row);
-  }
+  const message = commitPatch(person, row, attach === undefined ? patch : { ...patch, attach }, old);
+  if (patch.status === "interrupted" && isTurnReply(id) && old.account === undefined)
+    person.partition.services.answerers?.noteInterruption(person.existingKey.id, id);
   return isMinimal === true ? withoutContent(message) : withRole(message);
 }
 

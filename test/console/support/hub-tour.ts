@@ -51,6 +51,8 @@ export async function tourHub(profile: Profile, look: Visitor): Promise<void> {
   await view("alerts", "Play a sound");
   await page.keyboard.press("Escape");
   await page.getByRole("link", { name: "Jonas Weber" }).click();
+  // Until the page has switched, the file would go to the previous person's form.
+  await field(page, "Reply through shop").waitFor();
   const animation = { name: "how-to.gif", mimeType: "image/gif", buffer: Buffer.from("GIF89a") };
   await page.locator("input[type=file]").setInputFiles(animation);
   await view("failure", "sent as a document");

@@ -125,6 +125,51 @@ test("a model gets the content of documents only on request", async () => {
   expect(contexts.map((context) => parts.filter((part) => context.includes(part)).length)).toEqual([1, 3, 4]);
 });
 
+test("interrupting a growing answer stops its bot at the next piece", async () => {
+  const shop = await Shop.open();
+  const more = gate();
+  const { turns } = await shop.bot((turn) =>
+    turn.reply(
+      (async function* () {
+        yield "Once";
+        await more.promise;
+        yield " upon";
+      })(),
+    ),
+  );
+  await ask(shop, "trip", "q");
+  const open = await until(async () => (await shop.history("ann")).find(({ text }) => text === "Once"));
+  await shop.hub.update("ann", open.id, { status: "interrupted" });
+  more.resolve(undefined);
+  await aborted(turns[0]!);
+  await expect.poll(async () => (await shop.hub.getEndpoint("bot")).waiting).toBe(0);
+  expect(await shown(shop.hub)).toEqual(["q complete", "Once stopped"]);
+  expect(turns).toHaveLength(1);
+});
+
+test.for(["replies", "throws"])(
+  "a bot that interrupts its own answer and %s keeps its turn and content",
+  async (then) => {
+    const shop = await Shop.open();
+    await shop.bot(async (turn) => {
+      if (turn.attempt > 1) return void (await turn.reply("Sorry"));
+      const open = async () => (await shop.history("ann")).find(({ text }) => text === "Once");
+      const failing = (async function* () {
+        yield "Once";
+        await until(open);
+        throw new Error("The model is down");
+      })();
+      await turn.reply(failing, { content: { steps: ["mine"] } }).catch(() => undefined);
+      await shop.hub.update("ann", (await until(open)).id, { status: "interrupted" });
+      if (then === "throws") throw new Error("Try again");
+      await turn.reply("Sorry");
+    });
+    await ask(shop, "trip", "q");
+    await expect.poll(async () => (await shown(shop.hub)).at(-1)).toBe("Sorry complete");
+    expect((await shop.history("ann"))[1]?.content).toEqual({ steps: ["mine"] });
+  },
+);
+
 test("on a channel, a bot can interrupt its own answer and send another", async () => {
   const shop = await Shop.open();
   const telegram = await shop.telegram();

@@ -172,6 +172,12 @@ describe("JSON Lines", () => {
     ]);
   });
 
+  test("keeps another program's fields whose names the hub's own messages have", async () => {
+    const ann = person();
+    await ann.import('{"text":"a","position":1,"changed":true,"replaces":"draft","copied":2}');
+    expect(await ann.messages()).toMatchObject([{ content: { replaces: "draft", copied: 2 } }]);
+  });
+
   test("never merges people", async () => {
     const ann = person();
     const file = jsonLines({ person: "bob", text: "his" }, { person: ann.name, text: "hers" }, { text: "whose?" });

@@ -87,3 +87,13 @@ test.for([
   expect(await keyv.set("page", "x".repeat(2 << 20))).toBe(false);
   expect(await keyv.get("page")).toBe(left);
 });
+
+test("clear succeeds while the history is compacted", async () => {
+  const { embedded } = stores;
+  const keyv = new Keyv(new KeyvConcord(embedded, { prefix: "compacted/" }), { throwOnErrors: true });
+  for (let batch = 0; batch < 20; batch += 1)
+    await Promise.all(Array.from({ length: 1000 }, (_, at) => keyv.set(`${batch}/${at}`, "v")));
+  const compact = async () => embedded.compact((await embedded.put("other", "1")).revision);
+  await Promise.all([keyv.clear(), compact()]);
+  expect(await embedded.count({ prefix: "compacted/" })).toBe(0);
+});

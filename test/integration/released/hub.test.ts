@@ -184,4 +184,10 @@ describe.each(Release.all().filter((each) => each.has("hub")))("the hub of $vers
     expect(recorded).toContain('.concord.hub.v1.SendRequest.to {"type":"string","id":2}');
     expect(missing(recorded, protoNames(readFileSync(join(ROOT, "hub/api/hub.proto"), "utf8")))).toEqual([]);
   });
+
+  test("the gRPC file has the same options, which name the generated packages", () => {
+    const optionsIn = (text: string) => text.match(/^option .*/gm);
+    const current = readFileSync(join(ROOT, "hub/api/hub.proto"), "utf8");
+    expect(optionsIn(current)).toEqual(optionsIn(release.text("hub/hub.proto")));
+  });
 });

@@ -28,6 +28,13 @@ export async function stopAnswers(person: Person, conversation: string): Promise
   return commitStop(person, stored, rows, person.tail.changed);
 }
 
+/** Stops one answer, and the turns of the changes up to a number. */
+export async function stopAnswer(person: Person, answer: Row, upTo: number): Promise<void> {
+  const stored = await findDetails(person, answer.conversation);
+  person.partition.writer.keepTogether();
+  commitStop(person, stored, [answer], upTo);
+}
+
 /** Marks answers as stopped, and ends the turns of the changes up to a number. */
 export function commitStop(person: Person, stored: Stored, answers: readonly Row[], upTo: number): Stored {
   const result = commitDetails(person, stored, raised(stored.details, "stopped", upTo));
