@@ -73,7 +73,8 @@ const isByMember = ({ sender, role = "user" }: Message): boolean => sender !== u
 
 /**
  * Rejects a post to a channel's conversation, because a model would assume that the channel had delivered it. It also
- * rejects one that would reach nobody: the conversation has only copies from a group's members, and no endpoint can pass it on.
+ * rejects one that would reach nobody: the conversation has only copies from a group's members, and neither an endpoint
+ * nor a follower of all people can pass it on.
  */
 async function checkPostable(person: Person, conversation: string): Promise<void> {
   await personSlice(person.pseudonym);
@@ -85,7 +86,8 @@ async function checkPostable(person: Person, conversation: string): Promise<void
     if (row.origin?.includes(":") === true && isByMember(messageOf(row))) copies += 1;
     if (++count === RECENT_MESSAGES) break;
   }
-  if (count === 0 || copies < count || person.partition.services.answerers?.hasEndpointFor(conversation) === true)
+  const { answerers, broadcast } = person.partition.services;
+  if (count === 0 || copies < count || broadcast.hasFollowers || answerers?.hasEndpointFor(conversation) === true)
     return;
   if ((await readableDetails(person, conversation)).details.membership !== "member") throw notMember(conversation);
 }

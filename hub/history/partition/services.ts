@@ -41,7 +41,7 @@ export interface Services extends JournalStorage {
   readonly cleanup: Cleanup;
   readonly erasures: KeyEraser;
   readonly mentions: Mentions;
-  readonly broadcast: HistoryListener;
+  readonly broadcast: HistoryListener & { readonly hasFollowers: boolean };
   /** A hub replaces this with one that measures its disks and its store. */
   space: Space;
   /** The delivery sets this while it is open. */

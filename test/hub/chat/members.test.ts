@@ -76,6 +76,17 @@ test("a person can answer an announcement", async () => {
   expect(await hub.root.getPerson("gus")).toHaveProperty("waitingSince");
 });
 
+test("a post to a group that is not open is accepted only while a server can relay it", async () => {
+  await hub.root.append("hikers", { conversation, sender: "ida", text: "Saturday?", copyTo: ["ida", "jon"] });
+  await expect.poll(() => hub.texts("jon")).toEqual(["Saturday?"]);
+  const post = async () => (await hub.as("jon")).append("jon", { conversation, text: "I am in" });
+  await expect(post()).rejects.toMatchObject(DENIED);
+  const events = await hub.root.followAll();
+  await post();
+  for await (const event of events) if (event.data.text === "I am in") break;
+  expect(await hub.texts("jon")).toContain("I am in");
+});
+
 test("an erased member leaves the group, and an erased group leaves its texts without broken files", async () => {
   const { ann, bob, anns, bobs } = await groupOf("gone");
   const file = await anns.upload(ann, new Blob(["plan"]), { name: "plan.txt" });
