@@ -1713,12 +1713,12 @@ spec:
                       type: string
                       description: Why the last drill failed, if it did.
                   description: The result of `spec.backupDrill`.
-                runningJobs:
+                readingJobs:
                   type: array
                   items:
                     type: string
                   x-kubernetes-list-type: atomic
-                  description: The unfinished Jobs that read backups, which are deleted once they are no longer needed.
+                  description: The Jobs that read backups, which are deleted once they are no longer needed.
                 restartedAt:
                   type: string
                   description: The last value of `concord.io/restarted-at`, so that removing it restarts nothing.

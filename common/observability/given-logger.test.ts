@@ -1,4 +1,4 @@
-import { pino } from "pino";
+import { type LoggerOptions, pino } from "pino";
 import { expect, test } from "vitest";
 import { withMessageFirst } from "./given-logger.ts";
 import type { Logger } from "./log.ts";
@@ -15,11 +15,13 @@ test("a pino logger that already swaps the arguments keeps the fields", () => {
   const lines: unknown[] = [];
   const destination = { write: (line: string) => void lines.push(JSON.parse(line)) };
   const plain = pino({}, destination);
-  const replaced = Object.assign(plain.child({}), { info: (text, fields) => plain.info(fields, text) });
-  function logMethod([text, fields], method) {
-    method.call(this, fields, text);
-  }
-  for (const logger of [replaced, pino({ hooks: { logMethod } }, destination)])
+  const replaced = Object.assign(plain.child({}), { info: (text: string, fields: object) => plain.info(fields, text) });
+  const hooks: LoggerOptions["hooks"] = {
+    logMethod([text, fields], method) {
+      method.call(this, fields, String(text));
+    },
+  };
+  for (const logger of [replaced, pino({ hooks }, destination)])
     withMessageFirst<Logger>(logger).info("Ready", { event: "test.ready" });
   expect(lines).toMatchObject([0, 1].map(() => ({ msg: "Ready", event: "test.ready" })));
 });

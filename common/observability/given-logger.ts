@@ -14,10 +14,10 @@ export function withMessageFirst<Given extends object | undefined>(logger: Given
   const at =
     (level: keyof Logger): Logger["info"] =>
     (message, fields) => {
-      if (pino[level].name !== PINO_METHOD) return pino[level](message, fields);
       // Pino keeps the stack of an error only under `err`.
       const { error, ...others } = fields ?? {};
-      pino[level](error instanceof Error ? { ...others, err: error } : fields, message);
+      if (pino[level].name !== PINO_METHOD) pino[level](message, fields);
+      else pino[level](error instanceof Error ? { ...others, err: error } : fields, message);
     };
   return { debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") };
 }

@@ -13,9 +13,8 @@ const WITHHELD = "The model's answer was refused or filtered. Let a human answer
 const BROKEN_OFF = "The model's stream ended before its answer did. Check the model's server";
 const CUT = "The model's answer was cut off at its limit of tokens. Raise the limit";
 const AFTER_TOOL = "The model's stream ended with a tool call. In the AI SDK, set or raise stopWhen";
-const UNEXPLAINED = "The model's stream ended for a reason that the AI SDK does not know, so it may be incomplete";
-const REPEATED =
-  "The answer may contain a call that the AI SDK has repeated. Remove streamRetries, as turns are retried";
+const UNEXPLAINED = "The model's stream ended for an unknown reason, so it may be incomplete";
+const REPEATED = "The AI SDK may have repeated a part of the answer. Remove streamRetries";
 
 export interface AnswerHooks {
   /** Whether an answer fails if it is known to be incomplete. */

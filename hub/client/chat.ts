@@ -87,6 +87,8 @@ export interface Chat {
 /** A message that the hub has not confirmed. */
 interface Outgoing {
   shown: ChatMessage;
+  /** Whether it has files, and its last attempt has failed without a sign of an outage. */
+  hasFailed?: boolean | undefined;
   /** Uploads the files that are still missing, and appends the message. */
   readonly store: () => Promise<Message>;
 }
@@ -95,7 +97,7 @@ const EMPTY: ChatSnapshot = { messages: [], hasOlder: false, connection: "connec
 
 /** The hub repeats its typing event twice a second, and does not report the end. */
 const TYPING_MS = 3000;
-/** The pause before a message is sent again, if the hub could not store it although the chat is connected. */
+/** The first pause before a message is sent again, if the hub could not store it although the chat is connected. */
 const RETRY_MS = 2000;
 
 const errorOf = (cause: unknown): ConcordError =>
@@ -119,6 +121,8 @@ export function chat(hub: Hub, conversation: string, options: ChatOptions = {}):
   let erasures = 0;
   let isClosed = false;
   let wantsTyping = options.typing === true;
+  let retryTimer: ReturnType<typeof setTimeout> | undefined;
+  let outages = 0;
   let typingTimer: ReturnType<typeof setTimeout> | undefined;
 
   function notify(): void {
@@ -136,8 +140,8 @@ export function chat(hub: Hub, conversation: string, options: ChatOptions = {}):
   }
 
   function retryWaiting(): void {
-    if (state.connection === "connected")
-      for (const [id, { shown }] of outbox) if (isTemporary(shown.problem)) void retry(id);
+    const last = [...outbox.values()].findLast(({ shown }) => isTemporary(shown.problem));
+    if (state.connection === "connected" && last) void deliver(last);
   }
 
   function onConversation(info: ConversationInfo): void {
@@ -211,22 +215,36 @@ export function chat(hub: Hub, conversation: string, options: ChatOptions = {}):
   /** Stores the waiting messages up to this one. After a temporary failure the later ones wait too, to keep the order. */
   async function storeUpTo(last: Outgoing): Promise<ChatMessage> {
     let outage: ConcordError | undefined;
+    const skipped: Outgoing[] = [];
     for (const [id, each] of outbox) {
       if (!outbox.has(last.shown.id)) break;
       if (each.shown.problem === undefined || isTemporary(each.shown.problem)) {
         mark(each, outage);
         try {
-          if (outage === undefined) each.shown = await applied(each.store(), (stored) => loaded?.put(stored));
-          if (outage === undefined) outbox.delete(id);
+          if (outage === undefined) {
+            each.shown = await applied(each.store(), (stored) => loaded?.put(stored));
+            outbox.delete(id);
+            // The hub can be reached, so the cause is in those files.
+            for (const other of skipped) mark(other, invalidArgument("The upload failed. Check the file's size"));
+          }
         } catch (cause) {
           mark(each, errorOf(cause));
-          if (isTemporary(cause)) outage = cause;
+          if (isTemporary(cause)) {
+            // A browser reports a proxy's limit on uploads as a network error, which must not hold up the chat.
+            const isSuspect =
+              each.shown.files && state.connection === "connected" && cause.code !== "CONCORD_UNHEALTHY";
+            if (isSuspect && each.hasFailed && each !== last) skipped.push(each);
+            else outage = cause;
+            each.hasFailed = isSuspect;
+          }
         }
         notify();
       }
       if (each === last) break;
     }
-    if (outage) void pause(RETRY_MS, running?.signal).then(retryWaiting);
+    clearTimeout(retryTimer);
+    outages = outage ? outages + 1 : 0;
+    if (outage) retryTimer = setTimeout(retryWaiting, outages * RETRY_MS);
     // An event may have confirmed the message although the response was lost.
     return (last.shown.position === 0 && loaded?.get(last.shown.id)) || last.shown;
   }

@@ -10,6 +10,8 @@ const TAGS = [
 ] as const;
 /** Some chat templates put the opening tag into the prompt, so that the text has only this one. */
 const LONE_END = "</think>";
+/** Within a sentence or as code, the tag is part of the answer. */
+const LONE_END_AS_TAG = /(?<!`|\p{L},? )<\/think>/u;
 const STEP_ENDS = ["tool-call", "finish-step", "finish"];
 
 /** The properties of a model that its worker has detected. */
@@ -20,7 +22,7 @@ export interface Habits {
 export function withoutReasoning(text: string): string {
   const rest = text.trimStart();
   const end = TAGS.find(([start]) => rest.startsWith(start))?.[1];
-  const at = rest.indexOf(end ?? LONE_END);
+  const at = end === undefined ? rest.search(LONE_END_AS_TAG) : rest.indexOf(end);
   if (at >= 0) return rest.slice(at + (end ?? LONE_END).length).trimStart();
   return end === undefined ? text : "";
 }
@@ -32,7 +34,7 @@ export class ReasoningFilter {
   #held: string[] | undefined = [];
   /** The tag that ends the present reasoning. */
   #end: string | undefined;
-  /** The newest characters, in which a tag may have begun. */
+  /** The newest characters, in which a tag may have begun, without the tags that are already judged. */
   #tail = "";
   #hasReasoned = false;
 
@@ -54,11 +56,11 @@ export class ReasoningFilter {
 
   #add(text: string): string {
     const recent = this.#tail + text;
-    this.#tail = recent.slice(-32);
+    this.#tail = recent.replaceAll(LONE_END, "").slice(-32);
     if (this.#held === undefined) {
-      if (this.#hasReasoned || !recent.includes(LONE_END)) return text;
+      if (this.#hasReasoned || !LONE_END_AS_TAG.test(recent)) return text;
       this.#habits.omitsOpeningTag = true;
-      throw new Error("The model's text began with its reasoning. From now on, text is held back until that has ended");
+      throw new Error("The model's answer has reasoning, so later ones wait for its end");
     }
     this.#held.push(text);
     if (this.#end !== undefined && !recent.includes(this.#end)) return "";

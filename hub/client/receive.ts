@@ -172,7 +172,7 @@ class Worker {
         .putEndpoint(name, { pull: true, ...(conversations && { conversations }) }, { signal })
         .catch((error: unknown) => {
           if (!ConcordError.is(error) || error.code !== "CONCORD_PERMISSION_DENIED") throw error;
-          const message = `The endpoint "${name}" does not exist, and this token cannot create it. Run "concord hub endpoint add ${name} --pull"`;
+          const message = `The endpoint "${name}" does not exist. Run "concord hub endpoint add ${name} --pull"`;
           throw new ConcordError(error.code, message, { cause: error });
         });
       return [];

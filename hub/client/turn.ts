@@ -161,9 +161,7 @@ export class Attempt {
   async #reply(content: Reply, options: ReplyOptions | undefined): Promise<Message | undefined> {
     const isText = typeof content === "string" || isStream(content);
     if ((content as unknown) === undefined)
-      throw invalidArgument(
-        "The reply is undefined. Before version 7, the AI SDK has no stream. Install ai@7, or pass fullStream",
-      );
+      throw invalidArgument("The reply is undefined. Install ai@7, or pass fullStream");
     if (!isText && Object.prototype.toString.call(content) !== "[object Object]")
       throw invalidArgument("The reply is not a string, a send request or a stream. If it is a promise, await it");
     if (!isText && "fullStream" in content) throw invalidArgument("The reply is a model's result. Pass its stream");

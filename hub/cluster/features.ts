@@ -67,6 +67,7 @@ const GATES = {
   parallel: { since: "0.6.0" },
   steps: { since: "0.6.0", subject: "A delta with content" },
   autoPause: { since: "0.6.0" },
+  detectGreetings: { since: "0.6.0" },
   audience: { since: "0.6.0" },
   conversationWaits: { since: "0.6.0", subject: "Marking one conversation as done" },
   // The hub works without these during an upgrade.

@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { VERSION } from "../../common/package.ts";
 import { BUILT_IN } from "./index.ts";
 import { loadConnectors } from "./load.ts";
+import { eventAsWritten } from "./members.ts";
 import { temporaryFolder } from "../../test/support/folder.ts";
 
 const folder = join(temporaryFolder(), "connectors #1");
@@ -67,4 +68,14 @@ test.each([
   const loading = loadConnectors([path]);
   await expect(loading).rejects.toThrow(cause);
   await expect(loading).rejects.toThrow(path);
+});
+
+test.for([
+  ["", {}],
+  ['writtenFor: "0.5.0"', {}],
+  ['writtenFor: "0.6.0"', { standby: true, isAsChat: true }],
+] as const)("with %j, the hub reads %j of the fields that 0.6.0 added to events", async ([more, fields]) => {
+  const loaded = (await loadConnectors([file(`export default ${connector(more)}`)])).at(-1)!;
+  const event = { kind: "message", address: "1", channelId: "1", text: "Hi" } as const;
+  expect(eventAsWritten(loaded, { ...event, standby: true, isAsChat: true })).toEqual({ ...event, ...fields });
 });

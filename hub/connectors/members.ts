@@ -1,4 +1,4 @@
-import type { Connector } from "./connector.ts";
+import type { ChannelEvent, Connector, MessageReceived } from "./connector.ts";
 
 type Release = NonNullable<Connector["writtenFor"]>;
 
@@ -37,6 +37,7 @@ const ADDED: Readonly<
 export function membersOf(connector: Readonly<Record<string, unknown>>): Connector {
   const newest = RELEASES.indexOf(RELEASES.find((each) => each === connector["writtenFor"]) ?? "0.3.0");
   const get = (_: object, name: keyof Connector): unknown => {
+    if (name === "writtenFor") return RELEASES[newest];
     const [value, [release, kind = "function"]] = [connector[name], (ADDED[name] ?? "0.2.0").split(" ")];
     const since = RELEASES.indexOf(release as Release);
     if (since > newest) return undefined;
@@ -46,6 +47,13 @@ export function membersOf(connector: Readonly<Record<string, unknown>>): Connect
     return kind === "step" ? (...values: unknown[]) => asExchange(method(...values)) : method;
   };
   return new Proxy({}, { get }) as Connector;
+}
+
+/** Removes the fields of an event that 0.6.0 added, if a loaded connector may use their names for something else. */
+export function eventAsWritten({ writtenFor = "0.6.0" }: Connector, event: ChannelEvent): ChannelEvent {
+  if (RELEASES.indexOf(writtenFor) >= RELEASES.indexOf("0.6.0")) return event;
+  const { standby: _, isAsChat: __, ...others } = event as MessageReceived;
+  return others;
 }
 
 const asExchange = (result: unknown): unknown =>

@@ -47,7 +47,7 @@ export { firstIndex } from "./parquet/layout.ts";
 export { authorOf } from "./model/author.ts";
 export { settledUpTo } from "./people/handling.ts";
 export { showsCountry, sideOf } from "./partition/activity.ts";
-export { noteFailedAnswer, stopAnswer } from "./partition/conversation/answers.ts";
+export { markStopped, noteFailedAnswer } from "./partition/conversation/answers.ts";
 export { readableDetails } from "./partition/conversation/details.ts";
 export type { Answerers, Dependents, Extent, Forgotten, Removed } from "./partition/services.ts";
 export { placeOf } from "./partition/own-messages.ts";

@@ -44,9 +44,13 @@ export async function findClusters(whole: Folder, { name, watchMs }: FindOptions
   const folder: Folder = { ...whole, list: async () => (await whole.list()).filter(isWanted) };
   const [archives, shipping] = await watch(folder, watchMs);
   const files = (await folder.list()).filter((path) => FULL_BACKUP.test(path));
+  // A schedule's retention can remove a file after it was listed.
+  const unlessRemoved = async (path: string, error: unknown): Promise<undefined> => {
+    if (isUnpermitted(error) || (await folder.list()).includes(path)) throw error;
+  };
   const reads = [
     ...archives.map((archive) => () => continuousBackup(folder, archive, shipping.has(archive.clusterId))),
-    ...files.map((path) => () => fullBackup(folder, path)),
+    ...files.map((path) => () => fullBackup(folder, path).catch((error: unknown) => unlessRemoved(path, error))),
   ];
   const problems: string[] = [];
   let denials = 0;

@@ -1,7 +1,10 @@
 import { hasSucceeded } from "../plan/backups/finite.ts";
+import { isLackOfRoom } from "../plan/backups/obstacle.ts";
 import { jobsToObserve } from "../plan/backups/reading-jobs.ts";
 import { recoveryJobs } from "../plan/backups/recovery.ts";
+import type { SearchInput } from "../plan/backups/search.ts";
 import type { ClusterInfo, Observed, SavedBackupInfo } from "../plan/observed.ts";
+import { conditionOf } from "../plan/status/condition-list.ts";
 import { LABEL } from "../resources/labels.ts";
 import { objectUid, podName, shipperName } from "../resources/names.ts";
 import { objectKey, RESOURCES } from "../runtime/kubernetes-object.ts";
@@ -17,16 +20,21 @@ export async function observeSearches(
   caches: Caches,
   known: Pick<Observed, "cluster" | "settings" | "leftovers">,
   signal: AbortSignal,
-): Promise<Pick<Observed, "scheduledDestinations" | "savedBackups" | "searchJobs" | "formerPods" | "hubUser">> {
+): Promise<Omit<SearchInput, keyof typeof known> & Pick<Observed, "searchJobs" | "formerPods" | "hubUser">> {
   const { cluster } = known;
   const { namespace, name } = cluster;
   const set = caches.in(namespace);
-  const scheduledDestinations = set.schedules
+  const schedules = set.schedules
     .values()
     .filter(({ metadata, spec }) => metadata.namespace === namespace && spec?.clusterRef.name === name)
     .toSorted((a, b) => (a.metadata.name < b.metadata.name ? -1 : 1))
-    .flatMap(({ spec }) => spec?.destination ?? []);
-  const facts = { scheduledDestinations, savedBackups: savedBackups(set, cluster) };
+    .flatMap(({ spec }) => spec ?? []);
+  const facts = {
+    scheduledDestinations: schedules.filter(({ suspend }) => suspend !== true).map(({ destination }) => destination),
+    suspendedDestinations: schedules.filter(({ suspend }) => suspend === true).map(({ destination }) => destination),
+    savedBackups: savedBackups(set, cluster),
+    backupLacksRoom: backupLacksRoom(set, cluster),
+  };
   const input = { ...known, ...facts };
   const ownerUid = objectUid(cluster);
   const jobs = await Promise.all(
@@ -55,6 +63,13 @@ function savedBackups({ backups }: CacheSet, { namespace, status: { clusterID } 
       return isOwn && location !== undefined ? { destination, location, revision } : [];
     });
 }
+
+const backupLacksRoom = ({ backups }: CacheSet, { namespace, name }: ClusterInfo): boolean =>
+  backups.values().some(({ metadata, spec, status }) => {
+    const outcome = conditionOf(status?.conditions, "Succeeded");
+    const isOwn = metadata.namespace === namespace && spec.clusterRef.name === name;
+    return isOwn && outcome?.status === "Unknown" && isLackOfRoom(outcome.reason);
+  });
 
 /** A pod on an unreachable node never ends, so it does not count. */
 async function formerPods(

@@ -56,8 +56,11 @@ export interface Observed {
   readonly shipper: ShipperInfo | undefined;
   /** Changes with the Secrets that the shipper reads at startup. */
   readonly shipperSecretsVersion?: string | undefined;
-  /** The destinations of the cluster's ConcordBackupSchedules. */
+  /** The destinations of the cluster's ConcordBackupSchedules that are not suspended. */
   readonly scheduledDestinations?: readonly BackupDestination[] | undefined;
+  readonly suspendedDestinations?: readonly BackupDestination[] | undefined;
+  /** Whether a quota or the scheduler holds up one of the cluster's ConcordBackups. */
+  readonly backupLacksRoom?: boolean | undefined;
   /** The successful ConcordBackups of the current cluster ID, newest first. */
   readonly savedBackups?: readonly SavedBackupInfo[] | undefined;
   /** The pods of an earlier cluster that are still stopping, while this one has yet to choose its data. */

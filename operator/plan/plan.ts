@@ -10,7 +10,7 @@ import { planChildren, unwantedObject } from "./children.ts";
 import { unblockedRestore } from "./backups/blocked-jobs.ts";
 import { shipperDueAt } from "./backups/continuous-backup.ts";
 import { planEarlierBackup } from "./backups/earlier-backup.ts";
-import { nextCheck, obsoleteJob, runningJobs } from "./backups/reading-jobs.ts";
+import { nextCheck, obsoleteJob, readingJobs } from "./backups/reading-jobs.ts";
 import { planRecovery } from "./backups/recovery.ts";
 import { discardKeptCa, planCaOwners } from "./identity/kept-ca.ts";
 import { isUnsettled } from "./status/health.ts";
@@ -111,7 +111,7 @@ export function plan(observed: Observed, now: number): Plan {
   const rejections = [...rejected, ...observed.rejections.filter(({ reason }) => reason === "FieldConflict")];
   const actions = desired.filter((action) => rejectionOf(action)?.retry !== false);
   const [job] = actions.flatMap((action) => (action.type === "createJob" ? action.job.metadata.name : []));
-  const records = { runningJobs: runningJobs(observed, job), runningElsewhere: first?.runningElsewhere };
+  const records = { readingJobs: readingJobs(observed, job), runningElsewhere: first?.runningElsewhere };
   const faults = [...tls.faults, ...copies.faults];
   const status = planStatus(
     view,

@@ -8,10 +8,12 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { packagePath } from "../../common/package.ts";
 import { Concord } from "../../node/index.ts";
 import { launchBrowser } from "../console/support/browser.ts";
+import { Child } from "../support/child.ts";
 import { temporaryFolder } from "../support/folder.ts";
-import { freePort } from "../support/free-port.ts";
+import { freePort, freeUrl } from "../support/free-port.ts";
 import { serverTls } from "../support/server-tls.ts";
 import { startTestServer } from "../support/test-server.ts";
+import { until } from "../support/wait.ts";
 import {
   APP,
   archive,
@@ -103,6 +105,7 @@ const RUNTIMES: readonly [name: string, command: readonly string[], canEmbed: bo
   ["Node.js 20", [node(20)], false],
   ["Node.js 22", [node(22), "--disable-warning=ExperimentalWarning"], false],
   ["Node.js 24", [node(24)], true],
+  ["Node.js 26", [node(26)], true],
   ["Bun", [tool("bun")], true],
   ["Deno", [tool("deno"), "run", "--allow-all"], true],
 ];
@@ -130,6 +133,16 @@ for (const [name, command] of RUNTIMES.filter(([, , canEmbed]) => canEmbed))
     else expect(together).toMatch(new RegExp(`^CONCORD_CONFIGURATION_INVALID: .* on ${name}, .* cluster\\.tls`));
     return together === "ok" ? "ok" : "asks for certificates";
   });
+
+row("Node.js 26, a member's log", ["embedded store"], async () => {
+  const [client, peer] = [await freeUrl(), await freeUrl()];
+  const flags = [`--data-dir=${temporaryFolder()}`, `--listen-client-urls=${client}`, `--listen-peer-urls=${peer}`];
+  const launcher = join(APP, "node_modules/concord-kv/node/cli/concord.js");
+  await using member = new Child(node(26), [launcher, "node", ...flags]);
+  await until(() => member.err.includes("member.ready"));
+  expect(member.err.split("\n").filter((line) => line !== "" && !line.startsWith("{"))).toEqual([]);
+  return "ok";
+});
 
 row("Jest, fake timers", ["embedded store"], async () => {
   const folder = project({

@@ -42,11 +42,12 @@ export class Part {
     this.people = new Map(existsSync(path) ? (JSON.parse(readFileSync(path, "utf8")) as [string, Entry][]) : []);
     // The messages of a file that somebody has removed are exported again.
     const missing = new Set([...this.#days()].filter((day) => !existsSync(this.#pathOf(day))));
+    // The command of 0.5.0 forgets the tables without days, and leaves an erased person's rows in them.
+    const known = this.#days();
+    const forgotten = Object.keys(UNDATED).filter((table) => !known.has(table) && existsSync(this.#pathOf(table)));
+    for (const table of forgotten) rmSync(this.#pathOf(table));
     for (const [name, { days }] of this.people)
-      this.#doubt(
-        name,
-        Object.keys(days).filter((day) => missing.has(day)),
-      );
+      this.#doubt(name, [...Object.keys(days).filter((day) => missing.has(day)), ...forgotten]);
   }
 
   static statePath(folder: string, number: number): string {

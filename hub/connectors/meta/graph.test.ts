@@ -2,6 +2,8 @@ import { createHmac } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { account, error, eventsOf, outgoing, run } from "../../../test/support/hub/meta.ts";
 import type { Connector } from "../connector.ts";
+import { WHATSAPP_ERRORS } from "./errors.ts";
+import { renewSubscription } from "./graph.ts";
 import { instagram, messenger } from "./messenger/messenger.ts";
 import { whatsapp } from "./whatsapp/whatsapp.ts";
 
@@ -76,4 +78,10 @@ describe.each<Connector>([whatsapp, messenger, instagram])("$name", (connector) 
     expect(connector.apiEnds!(account.settings)).toBe("2028-11-04");
     expect(connector.apiEnds!({ apiUrl: "https://api.example/v99.0" })).toBeUndefined();
   });
+});
+
+test("optional fields are not added while the token's app cannot be told from another", () => {
+  const listed = { data: [6, 7].map((id) => ({ id: String(id), subscribed_fields: ["messages", `own${id}`] })) };
+  const renewal = renewSubscription(account.settings, "1", ["messages"], WHATSAPP_ERRORS, ["standby"]);
+  expect(run(renewal, { json: listed }, error(2)).requests).toHaveLength(2);
 });

@@ -179,7 +179,9 @@ export function* renewSubscription(
     const all = [...new Set([...current, ...fields, ...added])].join(",");
     return graph(settings, path, { json: all ? { subscribed_fields: all } : {} });
   };
-  const lacking = optional.filter((field) => !current.includes(field));
+  // A request replaces the app's fields, so it must not start from those of another app.
+  const isOwnKnown = appId !== undefined || apps.length <= 1;
+  const lacking = isOwnKnown ? optional.filter((field) => !current.includes(field)) : [];
   if (lacking.length > 0 && problemOf(yield subscription(...lacking), errors) === undefined) return undefined;
   // Meta refuses a whole request because of one field.
   const accepted: string[] = [];

@@ -9,6 +9,7 @@ test.each<[string, ...string[]]>([
   ["*http://localhost:3000/?q=a*b*: ok", "http://localhost:3000/?q=a*b"],
   ["HTTPS://a.example/?to=https://www.b.example/v_", "HTTPS://a.example/?to=https://www.b.example/v_"],
   ["See https://my_shop.example.com/__1__/a.pdf.", "https://my_shop.example.com/__1__/a.pdf"],
+  ["_Visit www.example.com_...or call"],
   ["awww.nice ann@www.a.example www. https:// readme.md javascript:alert(1)"],
 ])("finds the links in %j", (text, ...urls) => {
   expect(bareLinksIn(text).map(({ url }) => url)).toEqual(urls);

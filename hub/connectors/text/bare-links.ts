@@ -13,7 +13,7 @@ linkify.add("www.", {
 /** The library's own search needs a space or punctuation before a link, which Chinese and Japanese do not write. */
 const START = /https?:(?=\/\/)|(?<![a-z\d.@/-])www\./gi;
 /** Matches a host without its last label. The library rejects underscores, which the names of some buckets have. */
-const HOST_START = /(?:\/\/|www\.)[\w.-]{1,253}\.(?=[a-z\d])/gi;
+const HOST_START = /(?:\/\/|www\.)(?:[\w-]{1,63}\.){1,16}(?=[a-z\d])/gi;
 /** A colon or an asterisk at the end belongs to the sentence. */
 const TRAILING = /(?<![:*])[:*]+$/;
 

@@ -120,6 +120,7 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
     const common = undeclared(connector, given);
     checkWords(common);
     if (common.optOutWords !== undefined) this.#options.hubs.require("optOutWords");
+    if (common.detectGreetings === false) this.#options.hubs.require("detectGreetings");
     if (given["humanAgent"] === true) this.#options.hubs.require("humanAgent");
     const { renewed } = before ?? {};
     const isSame = (field: string): boolean => isDeepStrictEqual(given[field], before?.given[field]);
@@ -141,7 +142,7 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
       settings,
       hookSecret,
       overrides,
-      detectsGreetings: given.detectGreetings !== false,
+      detectsGreetings: undeclared(connector, given).detectGreetings !== false,
       optOutWords: wordsIn(optOutWords),
       optInWords: wordsIn(optInWords),
       hookUrl: publicUrl === undefined ? undefined : `${publicUrl.replace(/\/$/, "")}/v1/hooks/${name}`,

@@ -3,6 +3,7 @@ import { ConcordError } from "../../../common/errors.ts";
 import { invariant } from "../../../common/assert.ts";
 import { gathered } from "../../cluster/hubs.ts";
 import type { ChannelEvent, Hook, Notice, Received } from "../../connectors/connector.ts";
+import { eventAsWritten } from "../../connectors/members.ts";
 import { decrypt, encrypt, type ForPerson } from "../../history/internal.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import { CHANNEL_CALLER } from "../../load/free-space.ts";
@@ -142,11 +143,13 @@ export class Inbox {
   async ingest(account: ActiveAccount, { events: given, requests = [] }: Received): Promise<void> {
     const { engine, http, signal } = this.#context;
     // An older hub would let a bot answer such a message, so it gets a notice, as it has always stored.
-    const events = given.map((each): ChannelEvent =>
-      "standby" in each && each.standby === true && !engine.hubs.supports("standby")
-        ? { ...each, kind: "notice", native: each.native }
-        : each,
-    );
+    const events = given
+      .map((each) => eventAsWritten(account.connector, each))
+      .map((each): ChannelEvent =>
+        "standby" in each && each.standby === true && !engine.hubs.supports("standby")
+          ? { ...each, kind: "notice", native: each.native }
+          : each,
+      );
     const startedMs = performance.now();
     const [event, another] = events;
     const isSingle = another === undefined && event !== undefined && event.synced !== true;

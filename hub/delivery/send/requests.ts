@@ -48,7 +48,7 @@ export function checkedRequest(context: Context, what: string, given: unknown, a
     throw invalidArgument(`${what} is open, but a reaction or a template cannot grow. Leave out status`);
   if (isOpen && (request.sendAt ?? request.campaign) !== undefined)
     throw invalidArgument(`${what} is open, so it cannot have sendAt or campaign. Send the complete text`);
-  if (request.autoPause !== undefined && request.campaign === undefined)
+  if (request.autoPause === true && request.campaign === undefined)
     throw invalidArgument(`${what}.autoPause needs a campaign. Add one, or leave it out`);
   if (Date.parse(request.sendAt ?? "") > Date.now() + DELIVERY_LIMITS.scheduleDays * 86_400_000)
     throw invalidArgument(`${what}.sendAt is more than a year ahead. Choose an earlier time`);

@@ -181,6 +181,11 @@ export class Leases {
     );
   }
 
+  /** Ends a turn whose answer was stopped. It neither runs again nor hands its person over. */
+  stopTurn(lease: Lease): void {
+    if (!lease.hasEnded) this.#end(lease, () => this.#finish(lease.group.tasks, DONE));
+  }
+
   /** Records that a turn must not run again. If the write fails, the mark still applies while this hub has the turn. */
   async markFinal({ offer: { task }, group: { first, last }, replies }: Lease): Promise<void> {
     if (task.final?.replies === replies) return;

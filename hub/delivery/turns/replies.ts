@@ -4,13 +4,13 @@ import {
   appendMessages,
   commitPatch,
   findRows,
+  markStopped,
   type Message,
   type MessageInput,
   messageOf,
   type Person,
   type Row,
   rowAt,
-  stopAnswer,
 } from "../../history/internal.ts";
 import type { Context } from "../context.ts";
 import { acceptFor, type SendOptions } from "../send/submission.ts";
@@ -67,10 +67,8 @@ export async function storeReply(
       throw invalidArgument("reply has a delta and other content, expected one");
     if (row === undefined || !lease.streams.has(row.id)) throw notStarted();
     // An interruption is a Stop only if the stream goes on. A bot whose model has failed ends its own answer this way.
-    if (row.status !== "open" && lease.interrupted.has(row.id) && context.engine.hubs.supports("stop")) {
-      await stopAnswer(person, row, lease.group.last);
-      throw lostLease();
-    }
+    if (row.status !== "open" && lease.interrupted.has(row.id) && context.engine.hubs.supports("stop"))
+      return markStopped(person, row);
     const isLast = status === "complete";
     // The history interrupts a stream that is idle for long, as during a slow tool call.
     if (row.status !== "open") await takeOver(person, lease, row, { ...messageOf(row), status: "open" });

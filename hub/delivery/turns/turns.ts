@@ -369,6 +369,10 @@ export class Turns implements PulledStep, Answerers {
         lease.isRefused = isTemporary(error) || isUnreadable(error);
         throw error;
       });
+    if (message.stopped === true) {
+      this.#leases.get(name)?.stopTurn(lease);
+      throw lostLease();
+    }
     if (message.status !== "open") lease.replies = Math.max(lease.replies, (request.index ?? 0) + 1);
     // Returning the text with each delta would make a stream quadratic.
     return request.delta !== undefined && request.status !== "complete" ? withoutContent(message) : withRole(message);

@@ -120,7 +120,9 @@ async function runUntilSignal(
   // V8 would allocate requests in the old generation once many have survived a collection, and they would die there.
   setFlagsFromString("--no-allocation-site-pretenuring");
   // By default, V8 reaches a full collection before the minor one that would free the buffers of finished requests.
-  setFlagsFromString(`--scavenger-max-new-space-capacity-mb=${YOUNG_BUFFERS_MIB / 4}`);
+  // Later versions lack this flag, and would print an error among the log's JSON lines.
+  if (process.versions.node.startsWith("24."))
+    setFlagsFromString(`--scavenger-max-new-space-capacity-mb=${YOUNG_BUFFERS_MIB / 4}`);
   // At low rates, V8 would leave a request's path unoptimized for minutes (adr/0086).
   setFlagsFromString("--invocation-count-for-maglev=50 --minimum-invocations-after-ic-update=50");
   using _collector = collectUnderPressure(availableMemory());

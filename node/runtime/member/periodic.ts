@@ -5,8 +5,10 @@ import type { Replica } from "../replica/replica.ts";
  * function that cancels it.
  */
 export function checkPeriodically({ environment, ticker }: Replica, periodMs: number, check: () => void): () => void {
-  let checkedAt = environment.now();
-  return ticker.listen(({ now }) => {
+  const clock = environment.real ?? environment;
+  let checkedAt = clock.now();
+  return ticker.listen(() => {
+    const now = clock.now();
     // A timer can fire a fraction of a millisecond early.
     if (now - checkedAt < periodMs - 1) return;
     checkedAt = now;

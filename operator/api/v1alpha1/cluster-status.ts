@@ -183,10 +183,10 @@ export const ConcordClusterStatus = Type.Object({
   ),
   continuousBackup: Type.Optional(ContinuousBackupStatus),
   drill: Type.Optional(DrillStatus),
-  runningJobs: Type.Optional(
+  readingJobs: Type.Optional(
     Type.Array(Type.String(), {
       "x-kubernetes-list-type": "atomic",
-      description: "The unfinished Jobs that read backups, which are deleted once they are no longer needed.",
+      description: "The Jobs that read backups, which are deleted once they are no longer needed.",
     }),
   ),
   restartedAt: Type.Optional(

@@ -15,6 +15,8 @@ const ADVICE: Readonly<Record<Obstacle["reason"], string>> = {
 
 export const isObstacleReason = (reason: string): boolean => Object.hasOwn(ADVICE, reason);
 
+export const isLackOfRoom = (reason: string): boolean => ["JobRefused", "PodRefused", "Unschedulable"].includes(reason);
+
 /** Returns the obstacle that a pod's problem or an Event describes, or undefined if the pod is starting or has started. */
 export function obstacleOf(problem: Problem | undefined): Obstacle | undefined {
   const reason = problem && reasonOf(problem);

@@ -5,37 +5,52 @@ import type { JobInfo, Observed } from "../observed.ts";
 import { drillJobs } from "./drills.ts";
 import { earlierBackupJobs } from "./earlier-backup.ts";
 import { deleteJob } from "./finite.ts";
-import { recoverabilityJobs } from "./recoverability.ts";
+import { isRetrying, recoverabilityJobs } from "./recoverability.ts";
 import { recoveryJobs } from "./recovery.ts";
 import { nextAction, progressOf, type SearchInput } from "./search.ts";
 
-const checkingJobs = (input: SearchInput): readonly KubernetesObject[] => [
-  ...recoverabilityJobs(input),
-  ...drillJobs(input),
-];
+const namesOf = (jobs: readonly KubernetesObject[]): string[] => jobs.map(({ metadata }) => metadata.name);
 
-const neededNames = (input: SearchInput): readonly string[] =>
-  [...recoveryJobs(input), ...earlierBackupJobs(input), ...checkingJobs(input)].map(({ metadata }) => metadata.name);
+/** Checks and drills give way to a backup, because a quota may have room for only one Job. */
+const checkingJobs = (input: SearchInput): readonly KubernetesObject[] =>
+  input.backupLacksRoom === true ? [] : [...recoverabilityJobs(input), ...drillJobs(input)];
 
-/** The operator may not list Jobs, so the status names those that it may have to delete. */
+const searchNames = (input: SearchInput): string[] => namesOf([...recoveryJobs(input), ...earlierBackupJobs(input)]);
+
+const neededNames = (input: SearchInput): string[] => [...searchNames(input), ...namesOf(checkingJobs(input))];
+
+/**
+ * The operator may not list Jobs, so the status names those that it may have to delete. An older CRD lacks that list,
+ * but the check from before a retry must still go: its name is used again, and its result would return.
+ */
 export const jobsToObserve = (input: SearchInput): readonly string[] => [
-  ...new Set([...neededNames(input), ...(input.cluster.status.runningJobs ?? [])]),
+  ...new Set([
+    ...neededNames(input),
+    ...(input.cluster.status.readingJobs ?? []),
+    ...namesOf(recoverabilityJobs(input, !isRetrying(input))),
+  ]),
 ];
 
-const unfinished = ({ searchJobs = [] }: Observed): readonly JobInfo[] =>
-  searchJobs.filter(({ state, deleting = false }) => state === "running" && !deleting);
+/** Returns the Jobs that the operator deletes once they are not needed. A finished search stays for its logs. */
+function deletable(observed: Observed): readonly JobInfo[] {
+  const searches = searchNames(observed);
+  return (observed.searchJobs ?? []).filter(
+    ({ name, state, foreign, deleting = false }) =>
+      !deleting && !foreign && (state === "running" || !searches.includes(name)),
+  );
+}
 
 /** @param created - the Job that is about to be created */
-export function runningJobs(observed: Observed, created: string | undefined): string[] | undefined {
-  const names = unfinished(observed).map(({ name }) => name);
+export function readingJobs(observed: Observed, created: string | undefined): string[] | undefined {
+  const names = deletable(observed).map(({ name }) => name);
   const all = [...new Set([...names, ...neededNames(observed).filter((name) => name === created)])];
   return all.length === 0 ? undefined : all.toSorted();
 }
 
-/** Deletes a Job that is no longer needed. Its TTL applies only once it has finished, which a stuck one never does. */
+/** Deletes a Job that is no longer needed. A stuck one never reaches its TTL, and a finished one counts in a quota. */
 export function obsoleteJob(observed: Observed): DeleteObjectAction | undefined {
   const needed = neededNames(observed);
-  const job = unfinished(observed).find(({ name }) => !needed.includes(name));
+  const job = deletable(observed).find(({ name }) => !needed.includes(name));
   return job && deleteJob(job, "its result is no longer needed");
 }
 

@@ -1,11 +1,13 @@
 /** Checks regularly what a recovery would find, so that a problem shows before the disaster (adr/0014). */
 import { chooseCluster } from "../../../node/contract/cluster-choice.ts";
+import type { BackupDestination } from "../../api/v1alpha1/backup.ts";
 import type { ConditionValue } from "../../api/v1alpha1/conditions.ts";
 import type { KubernetesObject } from "../../resources/object.ts";
 import type { Observed, SavedBackupInfo } from "../observed.ts";
 import { conditionOf } from "../status/condition-list.ts";
 import { drillStatus, scheduledBackups, shippedBackup } from "./drills.ts";
 import type { Candidate } from "./lineage.ts";
+import { isLackOfRoom } from "./obstacle.ts";
 import {
   candidateText,
   findingsOf,
@@ -23,7 +25,6 @@ import {
 
 const CHECK_SECONDS = 900;
 const RETRY_SECONDS = 120;
-const NO_ROOM = new Set(["JobRefused", "PodRefused", "Unschedulable"]);
 
 const failed = (reason: string, message: string): ConditionValue => ({ status: "False", reason, message });
 const unknown = (reason: string, message = ""): ConditionValue => ({ status: "Unknown", reason, message });
@@ -39,24 +40,30 @@ function written(input: SearchInput): readonly SavedBackupInfo[] {
   return [...(shipped === undefined ? [] : [shipped]), ...scheduledBackups(input)];
 }
 
+/** A suspended schedule promises no backup, and its files or credentials may be gone. */
+const destinationsOf = (input: SearchInput): readonly BackupDestination[] =>
+  namedDestinations({ ...input, suspendedDestinations: [] });
+
+export const isRetrying = (input: SearchInput): boolean => lastOf(input)?.status === "False";
+
 /** Volumes are not searched, because the shipper or a backup's pod may hold them on another node. */
-function searches(input: SearchInput): readonly Search[] {
+function searches(input: SearchInput, isRetry = isRetrying(input)): readonly Search[] {
   const { spec, status } = input.cluster;
   const backups = written(input);
   const isWanted = spec.bootstrap?.recover !== undefined || backups.length > 0;
   if (!isWanted || spec.replicas === 0 || status.bootstrapTime === undefined) return [];
-  const buckets = namedDestinations(input).filter(({ s3 }) => s3 !== undefined);
-  const ttlSeconds = lastOf(input)?.status === "False" ? RETRY_SECONDS : CHECK_SECONDS;
+  const buckets = destinationsOf(input).filter(({ s3 }) => s3 !== undefined);
+  const ttlSeconds = isRetry ? RETRY_SECONDS : CHECK_SECONDS;
   // A result must be newer than the backups that it is compared with.
   const occasion = [status.clusterID, backups.map(({ location, revision }) => [location, revision])];
   return searchesOf(input, buckets, { watches: false, ttlSeconds, occasion });
 }
 
-export const recoverabilityJobs = (input: SearchInput): readonly KubernetesObject[] =>
-  searches(input).map(({ job }) => job);
+export const recoverabilityJobs = (input: SearchInput, isRetry?: boolean): readonly KubernetesObject[] =>
+  searches(input, isRetry).map(({ job }) => job);
 
 export function recoverableCondition(observed: Observed): ConditionValue {
-  if (namedDestinations(observed).length === 0) return unknown("NoBackups");
+  if (destinationsOf(observed).length === 0) return unknown("NoBackups");
   const { fault } = drillStatus(observed) ?? {};
   if (fault !== undefined) return failed("DrillFailed", fault);
   const wanted = searches(observed);
@@ -68,7 +75,7 @@ export function recoverableCondition(observed: Observed): ConditionValue {
 
   // If a quota or the scheduler blocks a check, the state of the backups is unknown.
   for (const progress of wanted.map(({ job }) => progressOf(observed, job)))
-    if (progress.type === "stuck" && NO_ROOM.has(progress.reason)) return unknown("NotChecked", progress.message);
+    if (progress.type === "stuck" && isLackOfRoom(progress.reason)) return unknown("NotChecked", progress.message);
 
   const { candidates, problems } = findingsOf(observed, wanted, (destination) => !isListed(observed, destination));
   const recovers = observed.cluster.spec.bootstrap?.recover !== undefined;

@@ -6,6 +6,7 @@ import type { JobInfo, ObjectInfo, Observed } from "../observed.ts";
 import { plan } from "../plan.ts";
 import { conditionOf } from "../status/condition-list.ts";
 import { related } from "./lineage.ts";
+import { jobsToObserve } from "./reading-jobs.ts";
 
 const BUCKET = { s3: { bucket: "backups" } };
 const [A, B] = ["000000000000000a", "000000000000000b"];
@@ -177,4 +178,65 @@ test.for([
   const searchJobs = observed.searchJobs!.map((job) => ({ ...job, ...stuck }));
   const { conditions } = plan({ ...observed, searchJobs }, NOW).status;
   expect(conditionOf(conditions, "Recoverable")).toMatchObject({ status });
+});
+
+/** Plans for 50 minutes. Jobs finish at once, and the first one after ten minutes fails. */
+function healthOverTime(start: Observed, isListKept: boolean): string[] {
+  let [observed, hasFailed] = [start, false];
+  const jobs = new Map<string, JobInfo & { until: number }>();
+  const changes: string[] = [];
+  for (let second = 0; second < 3000; second += 5) {
+    const searchJobs = jobsToObserve(observed).flatMap((name) => jobs.get(name) ?? []);
+    const { actions, status } = plan({ ...observed, searchJobs }, NOW + second * 1000);
+    for (const action of actions) {
+      if (action.type === "deleteObject") jobs.delete(action.name);
+      if (action.type !== "createJob") continue;
+      const { metadata, spec } = action.job as { metadata: { name: string }; spec?: Record<string, number> };
+      const problems: string[] = second > 600 && !hasFailed ? ["503"] : [];
+      hasFailed ||= problems.length > 0;
+      const message = JSON.stringify({ clusters: [backup(start.cluster.status.clusterID!, 7000)], problems });
+      const until = second + spec!["ttlSecondsAfterFinished"]!;
+      jobs.set(metadata.name, { name: metadata.name, uid: "job", foreign: false, state: "succeeded", message, until });
+    }
+    for (const [name, { until }] of jobs) if (until <= second) jobs.delete(name);
+    const { readingJobs: _, ...older } = status;
+    observed = { ...observed, cluster: { ...observed.cluster, status: isListKept ? status : older } };
+    const now = conditionOf(status.conditions, "Recoverable")!.status;
+    if (changes.at(-1) !== now) changes.push(now);
+  }
+  return changes;
+}
+
+const recovering = (): Observed => runningCluster({ bootstrap: { recover: { destinations: [BUCKET] } } }, [1, 2, 3]);
+
+test.for([true, false])("one failed check is reported once (the CRD has the list of Jobs: %s)", (isListKept) => {
+  expect(healthOverTime(recovering(), isListKept)).toEqual(["Unknown", "True", "False", "True"]);
+});
+
+test("a check that is being deleted has no result", () => {
+  const { observed } = search(recovering(), {});
+  const searchJobs = observed.searchJobs!.map((job) => ({ ...job, deleting: true, message: "" }));
+  expect(conditionOf(plan({ ...observed, searchJobs }, NOW).status.conditions, "Recoverable")?.reason).toBe(
+    "NotChecked",
+  );
+});
+
+test("checks give way to a backup that lacks room", () => {
+  const { observed } = search(recovering(), {});
+  const onJobs = (more: Situation) =>
+    plan({ ...observed, ...more, backupLacksRoom: true }, NOW).actions.filter(({ type }) =>
+      ["createJob", "deleteObject"].includes(type),
+    );
+  expect(onJobs({})).toMatchObject([{ type: "deleteObject", name: observed.searchJobs!.at(-1)!.name }]);
+  expect(onJobs({ searchJobs: [] })).toEqual([]);
+});
+
+test("a suspended schedule is searched by a recovery, but its lost backup makes no cluster unhealthy", () => {
+  const old = { s3: { bucket: "old" } };
+  const savedBackups = [{ destination: old, location: "s3://old/a.snap.zst", revision: 9 }];
+  const recoverable = (more: Situation) =>
+    conditionOf(search(runningCluster({}, [1, 2, 3]), { savedBackups, ...more }).next.status.conditions, "Recoverable");
+  expect(recoverable({ scheduledDestinations: [old] })).toMatchObject({ status: "False", reason: "BackupMissing" });
+  expect(recoverable({ suspendedDestinations: [old] })).toMatchObject({ status: "Unknown" });
+  expect(recover({ suspendedDestinations: [old] }).observed.searchJobs).toHaveLength(2);
 });

@@ -20,7 +20,13 @@ import { obstacleText } from "./obstacle.ts";
 /** The part of the observation that determines these Jobs, so that the observer can read them by name. */
 export type SearchInput = Pick<
   Observed,
-  "cluster" | "settings" | "leftovers" | "scheduledDestinations" | "savedBackups"
+  | "cluster"
+  | "settings"
+  | "leftovers"
+  | "scheduledDestinations"
+  | "suspendedDestinations"
+  | "savedBackups"
+  | "backupLacksRoom"
 >;
 
 export interface Search {
@@ -78,10 +84,15 @@ export const storageHashOf = (destination: BackupDestination): string => content
  * Returns every destination that the cluster's manifests name. Those of `bootstrap.recover` stand for the others with
  * the same storage, whose credentials may only write.
  */
-export function namedDestinations({ cluster, scheduledDestinations = [] }: SearchInput): readonly BackupDestination[] {
+export function namedDestinations(input: SearchInput): readonly BackupDestination[] {
+  const { cluster, scheduledDestinations = [], suspendedDestinations = [] } = input;
   const { continuousBackup, bootstrap } = cluster.spec;
   const listed = bootstrap?.recover?.destinations ?? [];
-  const written = [...(continuousBackup === undefined ? [] : [continuousBackup.destination]), ...scheduledDestinations];
+  const written = [
+    ...(continuousBackup === undefined ? [] : [continuousBackup.destination]),
+    ...scheduledDestinations,
+    ...suspendedDestinations,
+  ];
   return [...listed, ...written.filter((each) => !listed.map(storageOf).includes(storageOf(each)))];
 }
 
@@ -133,7 +144,9 @@ export function progressOf({ searchJobs = [], rejections }: Observed, desired: K
   const stuck = (obstacle: Obstacle) =>
     ({ type: "stuck", reason: obstacle.reason, message: obstacleText(`Job ${name}`, obstacle) }) as const;
   if (job?.obstacle !== undefined) return stuck(job.obstacle);
-  if (job !== undefined) return job.state === "running" ? { type: "running" } : { type: "finished", job };
+  // A Job that is being deleted may have lost the pod with its result.
+  if (job !== undefined)
+    return job.state === "running" || job.deleting === true ? { type: "running" } : { type: "finished", job };
   const action = { type: "createJob", job: desired } as const;
   const rejection = rejections.find((each) => each.kind === "Job" && each.name === name);
   if (rejection === undefined) return { type: "missing", action };

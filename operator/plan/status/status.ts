@@ -34,7 +34,7 @@ export interface StatusOptions {
   /** Problems with user-provided certificates and with copies of the client Secret. */
   readonly faults: readonly string[];
   readonly rejections: readonly Rejection[];
-  readonly runningJobs: string[] | undefined;
+  readonly readingJobs: string[] | undefined;
   readonly runningElsewhere: string | undefined;
 }
 
@@ -93,7 +93,7 @@ export function planStatus(view: View, options: StatusOptions, now: number): Con
     members: [...members],
     continuousBackup: continuousBackupStatus(view),
     drill: drillStatus(view.observed),
-    runningJobs: options.runningJobs,
+    readingJobs: options.readingJobs,
     restartedAt: restartedAtOf(view.observed.cluster),
     ignoredRestarts: ignoredRestarts(view.observed),
     progressDeadlineTime: ready ? undefined : deadline(view, previous, conditions, now),

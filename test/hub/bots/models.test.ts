@@ -97,16 +97,17 @@ async function textOf(stream: ReplyStream, habits: Habits = {}): Promise<string>
   );
 }
 
-test.each<[string, string, Habits?]>([
+test.each<[string, string | undefined, Habits?]>([
   ["\n<think>Avoid a refund.</think>\n\nNo.", "No."],
   ["[THINK]Avoid a refund.[/THINK]No.", "No."],
   ["<|channel|>analysis<|message|>Avoid it.<|end|><|start|>assistant<|channel|>final<|message|>No.", "No."],
   ["<think></think>Close it with </think>.", "Close it with </think>."],
   ["<th is no tag, and <think> is text here", "<th is no tag, and <think> is text here"],
   ["<", "<"],
+  ["Paid. The tag `</think>` ends a block, so we strip </think> from all of the logs that we keep.", undefined],
   ["Avoid a refund.</think>No.", "No.", { omitsOpeningTag: true }],
   ["No reasoning this time.", "No reasoning this time.", { omitsOpeningTag: true }],
-])("the reasoning is removed from %j, however it is cut into chunks", async (text, expected, habits) => {
+])("the reasoning is removed from %j, however it is cut into chunks", async (text, expected = text, habits = {}) => {
   const random = new Prng(text);
   for (let round = 0; round < 30; round++) {
     const chunks = text.match(new RegExp(`[^]{1,${1 + random.below(text.length)}}`, "g"))!;

@@ -125,7 +125,7 @@ test("a model gets the content of documents only on request", async () => {
   expect(contexts.map((context) => parts.filter((part) => context.includes(part)).length)).toEqual([1, 3, 4]);
 });
 
-test("interrupting a growing answer stops its bot at the next piece", async () => {
+test("interrupting a growing answer stops its bot at the next piece, and no other endpoint", async () => {
   const shop = await Shop.open();
   const more = gate();
   const { turns } = await shop.bot((turn) =>
@@ -137,6 +137,7 @@ test("interrupting a growing answer stops its bot at the next piece", async () =
       })(),
     ),
   );
+  await shop.hub.putEndpoint("tickets", { pull: true });
   await ask(shop, "trip", "q");
   const open = await until(async () => (await shop.history("ann")).find(({ text }) => text === "Once"));
   await shop.hub.update("ann", open.id, { status: "interrupted" });
@@ -145,6 +146,14 @@ test("interrupting a growing answer stops its bot at the next piece", async () =
   await expect.poll(async () => (await shop.hub.getEndpoint("bot")).waiting).toBe(0);
   expect(await shown(shop.hub)).toEqual(["q complete", "Once stopped"]);
   expect(turns).toHaveLength(1);
+  const tickets: string[] = [];
+  const ended = new AbortController();
+  const take = ({ text }: Turn) => {
+    tickets.push(text);
+    ended.abort();
+  };
+  await shop.hub.receive("tickets", take, { signal: ended.signal });
+  expect(tickets).toEqual(["q"]);
 });
 
 test.for(["replies", "throws"])(
@@ -152,7 +161,10 @@ test.for(["replies", "throws"])(
   async (then) => {
     const shop = await Shop.open();
     await shop.bot(async (turn) => {
-      if (turn.attempt > 1) return void (await turn.reply("Sorry"));
+      if (turn.attempt > 1) {
+        await turn.reply("Sorry");
+        return;
+      }
       const open = async () => (await shop.history("ann")).find(({ text }) => text === "Once");
       const failing = (async function* () {
         yield "Once";

@@ -1,9 +1,10 @@
-import { readdirSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { asyncBufferFromFile, parquetReadObjects } from "hyparquet";
 import { expect, onTestFinished, test } from "vitest";
 import { conversationList } from "../../../hub/chat/index.ts";
 import { exportAll } from "../../../hub/cli/across/export-all.ts";
+import { Part } from "../../../hub/cli/across/part.ts";
 import type { ConversationInfo } from "../../../hub/client/index.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
@@ -127,6 +128,24 @@ test("the export of everybody has versions and details, until their person is er
   expect(await rowsOf("versions")).toMatchObject([{ text: "Two" }]);
   await root.erase("ed");
   expect([await rowsOf("versions"), await rowsOf("conversations")]).toEqual([[], []]);
+});
+
+test("the export drops an erased person's versions after the command of 0.5.0 has forgotten them", async () => {
+  const folder = temporaryFolder();
+  for (const name of ["fay", "gil"]) {
+    await hub.root.append(name, { id: "old", text: `Of ${name}` });
+    await hub.root.append(name, { id: "new", text: "Two", replaces: "old" });
+  }
+  await exportAll(hub.root, folder);
+  await hub.root.erase("fay");
+  const state = Part.statePath(folder, 0);
+  const { people } = new Part(folder, 0, 1);
+  people.delete("fay");
+  for (const { days } of people.values()) delete days["versions"];
+  writeFileSync(state, JSON.stringify([...people]));
+  await exportAll(hub.root, folder);
+  const rows = await parquetReadObjects({ file: await asyncBufferFromFile(join(folder, "versions/part-0.parquet")) });
+  expect(rows.map(({ text }) => String(text)).filter((text) => text.startsWith("Of "))).toEqual(["Of gil"]);
 });
 
 test("a provider's scope grants verbs only if the hub is told so", async () => {

@@ -1,4 +1,5 @@
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { ConcordError } from "../../../common/errors.ts";
 import { type Chat, type ChatOptions, type ConnectOptions, connect, type Hub } from "../../../hub/client/index.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
 import { proxyOf } from "../../support/hub/servers.ts";
@@ -200,4 +201,38 @@ test("a message that is written after an outage does not overtake those that hav
   await chat.send("three");
   await shows(chat, "complete one", "complete two", "complete three");
   expect(await storedTexts("ida")).toEqual(["one", "two", "three"]);
+});
+
+test("a file that a proxy keeps cutting off holds up later messages only briefly, and can be retried", async () => {
+  const hub = await connect({ url: server.url, token: () => tokenOf("jo") });
+  onTestFinished(() => hub.close());
+  const upload = vi.spyOn(hub, "upload").mockRejectedValue(new ConcordError("CONCORD_UNREACHABLE"));
+  const chat = hub.chat(conversation);
+  chat.subscribe(() => undefined);
+  await is(chat, "connected");
+  const { id } = await chat.send("photo", { files: [new File(["1"], "photo.jpg")] });
+  await Promise.all([chat.send("Help?"), chat.send("Anyone?")]);
+  await shows(chat, "complete Help?", "complete Anyone?", "unsent photo");
+  expect(upload).toHaveBeenCalledTimes(2);
+  upload.mockRestore();
+  expect(await chat.retry(id)).toMatchObject({ status: "complete" });
+});
+
+test("messages that wait for a connected hub share one retry", async () => {
+  const chat = await open("kim");
+  const hub = await connect({ url: server.url, token: () => tokenOf("kim") });
+  onTestFinished(() => hub.close());
+  const append = vi.spyOn(hub, "append").mockRejectedValue(new ConcordError("CONCORD_NO_SPACE"));
+  const full = hub.chat(conversation);
+  full.subscribe(() => undefined);
+  await is(full, "connected");
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  for (const text of ["one", "two", "three"]) await full.send(text);
+  await vi.advanceTimersByTimeAsync(20_000);
+  expect(append).toHaveBeenCalledTimes(5);
+  append.mockRestore();
+  await vi.advanceTimersByTimeAsync(16_000);
+  vi.useRealTimers();
+  await shows(chat, "complete one", "complete two", "complete three");
 });

@@ -15,6 +15,7 @@ test("a connector gets the settings that it declares, whichever names the hub ha
     sandbox,
     { ...sandbox, name: "text", settings: Type.Object(each(Type.String())) },
     { ...sandbox, name: "list", settings: Type.Object(each(Type.Array(Type.String()))) },
+    { ...sandbox, name: "flag", settings: Type.Object(each(Type.Boolean())) },
   ];
   await using rig = await TestHistory.open();
   const delivery = await openDelivery(rig.engine, rig.store, { connectors });
@@ -22,9 +23,10 @@ test("a connector gets the settings that it declares, whichever names the hub ha
   for (const [type, value, words] of [
     ["text", "Reply STOP", []],
     ["list", ["stop", ""], ["STOP"]],
+    ["flag", false, []],
   ] as const) {
     await delivery.accounts.put(type, { type, ...each(value) });
-    const { settings, optOutWords } = delivery.accounts.require(type);
-    expect([settings, [...optOutWords]]).toEqual([each(value), words]);
+    const { settings, optOutWords, detectsGreetings } = delivery.accounts.require(type);
+    expect([settings, [...optOutWords], detectsGreetings]).toEqual([each(value), words, true]);
   }
 });

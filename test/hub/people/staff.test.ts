@@ -71,3 +71,12 @@ test("notes and searches wait until no hub of 0.4.0 runs", async () => {
   expect((await node.call("POST /v1/people/ann/notes", { text: "a" })).code).toBe("CONCORD_MEMBERS_TOO_OLD");
   expect((await node.call("GET /v1/people?search=ann")).status).toBe(200);
 });
+
+test("an account turns the detection of greetings off only once no hub of 0.5.0 runs", async () => {
+  const cluster = await HubCluster.open();
+  const node = await cluster.join();
+  const older = { version: "0.5.0", state: "starting", features: FEATURE_LEVELS["0.5.0"] };
+  await cluster.store.put("hub/data/cluster/hubs/older", JSON.stringify(older));
+  const put = async () => (await node.call("PUT /v1/accounts/shop", { type: "sandbox", detectGreetings: false })).code;
+  await expect.poll(put).toBe("CONCORD_MEMBERS_TOO_OLD");
+});

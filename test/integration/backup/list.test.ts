@@ -2,6 +2,8 @@ import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
+import { folderOf } from "../../../common/objects/locations.ts";
+import { findClusters } from "../../../node/backup/find-clusters.ts";
 import { type FoundBackups, readFoundBackups } from "../../../node/contract/saved-backup.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 import { runCommand } from "../../support/command.ts";
@@ -99,4 +101,19 @@ test.each([
   expect(await reportOf("s3://bucket/demo/", [], bucket.env)).toEqual({ clusters: [], problems: [] });
   bucket.answers = () => [status, `<Error><Code>${code}</Code></Error>`];
   expect((await reportOf("s3://bucket/demo/", [], bucket.env))?.problems).toEqual([expect.stringContaining(code)]);
+});
+
+test("a backup that is removed during the search is no problem", async () => {
+  const member = await startMember("first");
+  await member.run("put", "k", "1");
+  for (const name of ["a", "b"]) await member.run("snapshot", "save", join(folder, `${name}.snap.zst`));
+  const real = await folderOf(`${folder}/`, {});
+  const location = (path: string) => {
+    rmSync(join(folder, "a.snap.zst"), { force: true });
+    return real.location(path);
+  };
+  expect(await findClusters({ ...real, location }, { watchMs: 0 })).toMatchObject({
+    clusters: [{ path: "b.snap.zst" }],
+    problems: [],
+  });
 });

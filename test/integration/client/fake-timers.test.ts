@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { mock } from "node:test";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { connect } from "../../../node/client/connect.ts";
@@ -188,4 +189,25 @@ test.each(Object.entries(FRAMEWORKS))("a client reaches a store in the same test
   await using client = await connect({ endpoints: store.clientUrls });
   await client.put("a", "1");
   expect(await client.readText("a")).toBe("1");
+});
+
+test("compaction and the quota's alarm keep working while the fake clock stands still", async () => {
+  const realTimeout = setTimeout;
+  const eventually = async (isDone: () => Promise<boolean>) => {
+    while (!(await isDone())) await new Promise((resolve) => realTimeout(resolve, 20));
+  };
+  const succeeds = (call: Promise<unknown>) => call.then(Boolean, () => false);
+  vi.useFakeTimers();
+  const pruned = await storeForTest({ memory: true, autoCompaction: { mode: "revision", revisions: 2 } });
+  const { revision } = await pruned.put("key", "1");
+  for (let count = 0; count < 9; count += 1) await pruned.put("key", "2");
+  const readFirst = () => Promise.resolve().then(() => pruned.get("key", { revision }));
+  await eventually(async () => !(await succeeds(readFirst())));
+  await expect(readFirst()).rejects.toMatchObject({ code: "CONCORD_COMPACTED" });
+
+  const full = await storeForTest({ memory: true, quotaBytes: 2 ** 20, autoCompaction: { mode: "off" } });
+  while (await succeeds(full.put("key", randomBytes(20_000))));
+  await full.compact((await full.read("key"))!.modRevision);
+  await eventually(() => succeeds(full.put("other", "1")));
+  expect(await full.readText("other")).toBe("1");
 });

@@ -2,6 +2,7 @@ import { ConcordError } from "../../../../common/errors.ts";
 import { isTurnReply } from "../../model/author.ts";
 import type { Details } from "../../model/conversation/details.ts";
 import { isShared, messageOf, type Row } from "../../model/row.ts";
+import type { Message } from "../../model/schema.ts";
 import { commitDetails, findDetails, type Stored } from "./details.ts";
 import type { Person } from "../person.ts";
 import { newestRows, rowAt } from "../reads.ts";
@@ -28,22 +29,18 @@ export async function stopAnswers(person: Person, conversation: string): Promise
   return commitStop(person, stored, rows, person.tail.changed);
 }
 
-/** Stops one answer, and the turns of the changes up to a number. */
-export async function stopAnswer(person: Person, answer: Row, upTo: number): Promise<void> {
-  const stored = await findDetails(person, answer.conversation);
-  person.partition.writer.keepTogether();
-  commitStop(person, stored, [answer], upTo);
+export function markStopped(person: Person, answer: Row): Message {
+  const old = messageOf(answer);
+  if (old.stopped === true) return old;
+  const message = { ...old, status: "interrupted", stopped: true, changed: person.nextChange } as const;
+  person.commit({ type: "updated", message, origin: answer.origin, mark: answer.mark, timeMs: Date.now() });
+  return message;
 }
 
 /** Marks answers as stopped, and ends the turns of the changes up to a number. */
 export function commitStop(person: Person, stored: Stored, answers: readonly Row[], upTo: number): Stored {
   const result = commitDetails(person, stored, raised(stored.details, "stopped", upTo));
-  for (const row of answers) {
-    const old = messageOf(row);
-    if (old.stopped === true) continue;
-    const message = { ...old, status: "interrupted", stopped: true, changed: person.nextChange } as const;
-    person.commit({ type: "updated", message, origin: row.origin, mark: row.mark, timeMs: Date.now() });
-  }
+  for (const row of answers) markStopped(person, row);
   person.partition.services.answerers?.stopAnswers(person.existingKey.id, stored.name, upTo);
   return result;
 }
