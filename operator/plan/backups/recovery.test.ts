@@ -228,7 +228,7 @@ test("checks give way to a backup that lacks room", () => {
       ["createJob", "deleteObject"].includes(type),
     );
   expect(onJobs({})).toMatchObject([{ type: "deleteObject", name: observed.searchJobs!.at(-1)!.name }]);
-  expect(onJobs({ searchJobs: [] })).toEqual([]);
+  expect(onJobs({ searchJobs: observed.searchJobs!.slice(0, -1) })).toEqual([]);
 });
 
 test("a suspended schedule is searched by a recovery, but its lost backup makes no cluster unhealthy", () => {
