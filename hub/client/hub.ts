@@ -362,12 +362,9 @@ export class Hub extends HistoryMethods {
     return this.#call("POST", `${ENDPOINT}/extend`, { name: endpoint }, request, "repeatable", options);
   }
 
-  /** Waits up to 25 seconds for a lease to end. */
-  wait(endpoint: string, request: turns.HandOverRequest, options?: CallOptions): Promise<turns.LeasesReport> {
-    return this.#call("POST", `${ENDPOINT}/wait`, { name: endpoint }, request, "read", {
-      ...options,
-      waitMs: NEXT_WAIT_MS_MAX,
-    });
+  /** Waits up to a second for one of the leases to end. */
+  wait(endpoint: string, request: turns.LeasesRequest, options?: CallOptions): Promise<turns.LeasesReport> {
+    return this.#call("POST", `${ENDPOINT}/wait`, { name: endpoint }, request, "read", options);
   }
 
   /** Finishes turns. */

@@ -110,6 +110,7 @@ class Worker {
   readonly #unrejected = new Set<string>();
   #finished: string[] = [];
   #extending: ReturnType<typeof setInterval> | undefined;
+  #isWatching = false;
   #wake = ignore;
 
   constructor(hub: Hub, name: string, handler: TurnHandler, options: ReceiveOptions) {
@@ -200,7 +201,7 @@ class Worker {
       attempt.abort(error);
       this.#report(error, turn);
     }, timeoutMs);
-    const watching = setTimeout(() => void this.#watch(attempt).catch(ignore), WATCH_AFTER_MS);
+    const watching = setTimeout(() => void this.#watch(), WATCH_AFTER_MS);
     /** Returns false if the attempt has ended before. A handler that ignores an abort no longer counts as running. */
     const end = (): boolean => {
       if (this.#running.get(key) !== attempt) return false;
@@ -256,24 +257,31 @@ class Worker {
       clearInterval(this.#extending);
       this.#extending = undefined;
     }
-    while (attempts.length > 0) {
-      const batch = attempts.splice(0, TURN_BATCH);
-      const leases = batch.map(({ turn }) => turn.lease);
-      const lost = new Set((await this.#hub.extend(this.#name, { leases }).catch(ignore))?.lost);
-      for (const attempt of batch) if (lost.has(attempt.turn.lease) && this.#runs(attempt)) attempt.abort(lostLease());
+    while (attempts.length > 0) await this.#abortLost("extend", attempts.splice(0, TURN_BATCH));
+  }
+
+  /**
+   * Aborts a web chat's turn as soon as its person stops it. One request covers all turns, because a proxy may limit
+   * connections. With an older hub, it fails and `#extend` does this.
+   */
+  async #watch(): Promise<void> {
+    while (!this.#isWatching) {
+      const attempts = [...this.#running.values()].filter(({ turn }) => turn.account === undefined);
+      if (attempts.length === 0) return;
+      this.#isWatching = true;
+      const isAnswered = await this.#abortLost("wait", attempts.slice(0, TURN_BATCH));
+      this.#isWatching = false;
+      if (!isAnswered) return;
     }
   }
 
-  /** Aborts a web chat's turn as soon as its person stops it. With an older hub, this fails and `#extend` does it. */
-  async #watch(attempt: Attempt): Promise<void> {
-    const { lease, account, signal } = attempt.turn;
-    while (account === undefined && this.#runs(attempt))
-      if ((await this.#hub.wait(this.#name, { lease }, { signal })).lost.length > 0 && this.#runs(attempt))
-        attempt.abort(lostLease());
-  }
-
-  #runs(attempt: Attempt): boolean {
-    return [...this.#running.values()].includes(attempt);
+  /** Asks the hub about the leases of these attempts, and returns whether it has answered. */
+  async #abortLost(call: "extend" | "wait", attempts: readonly Attempt[]): Promise<boolean> {
+    const leases = attempts.map(({ turn }) => turn.lease);
+    const report = await this.#hub[call](this.#name, { leases }).catch(ignore);
+    for (const attempt of this.#running.values())
+      if (report?.lost.includes(attempt.turn.lease)) attempt.abort(lostLease());
+    return report !== undefined;
   }
 
   /** Lets the running turns finish for a short time, and hands the others back. */

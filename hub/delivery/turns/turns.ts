@@ -43,8 +43,8 @@ const READY_MS = 1000;
 const LEAST_SHARED_WAIT_MS = 200;
 /** If a hub takes longer to hand over its turns, the worker asks again, and their leases expire. */
 const TAKE_MS = 10_000;
-/** Proxies commonly close a request that is silent for 30 seconds. */
-const WAIT_MS = 25_000;
+/** A worker has one wait at a time, so its newer turns are watched only after this. */
+const WAIT_MS = 1000;
 const DEFAULT_CONTEXT = 50;
 /** Workers that disagree about the rules replace them at most once in this many times `retryMs`. */
 const RULES_PAUSES = 10;
@@ -67,7 +67,7 @@ export class Turns implements PulledStep, Answerers {
   readonly #take: (hub: HubUrl, request: Named<Terms>) => Promise<schema.LeasedTurn[]>;
   readonly #settle: AtOwner<Batch, string[]>;
   readonly #fail: AtOwner<Named<schema.FailRequest>, void>;
-  readonly #wait: AtOwner<Named<{ lease: string }>, boolean>;
+  readonly #wait: AtOwner<Named<{ leases: readonly string[] }>, string[]>;
   readonly #pass: AtOwner<Named<schema.HandOverRequest>, void>;
   readonly #reply: AtOwner<Named<{ request: schema.ReplyRequest; options: ReplyOptions }>, Message>;
   readonly #select: AtOwner<Named<schema.ContextRequest>, Selected[]>;
@@ -97,8 +97,11 @@ export class Turns implements PulledStep, Answerers {
     this.#take = hubs.atHub("takeTurns", async ({ name, ...terms }) => this.#of(this.#require(name).name).take(terms));
     this.#settle = hubs.atOwner("settleTurns", (batch) => this.#settleHere(batch), routing);
     this.#fail = hubs.atOwner("failTurn", (request) => this.#failHere(request), routing);
-    const wait = async ({ name, lease }: Named<{ lease: string }>): Promise<boolean> =>
-      (await within(WAIT_MS, this.#leases.get(name)?.find(lease)?.ended.promise ?? Promise.resolve(true))) ?? false;
+    const wait = async ({ name, leases }: Named<{ leases: readonly string[] }>): Promise<string[]> => {
+      const find = (id: string): Lease | undefined => this.#leases.get(name)?.find(id);
+      await within(WAIT_MS, Promise.race(leases.map(async (id) => find(id)?.ended.promise)));
+      return leases.filter((id) => find(id) === undefined);
+    };
     this.#wait = hubs.atOwner("waitForTurn", wait, routing);
     this.#pass = hubs.atOwner("handOverTurn", (request) => this.#passHere(request), routing);
     this.#reply = hubs.atOwner("reply", (job) => this.#replyHere(job.name, job.request, job.options), routing);
@@ -152,11 +155,15 @@ export class Turns implements PulledStep, Answerers {
     await this.#fail(this.#partitionOf(request.lease), { name, ...request });
   }
 
-  /** Waits for a lease to end, so that its worker can abort a model that is sending nothing. */
+  /** Waits for one of the leases to end, so that their worker can abort a model that is sending nothing. */
   async wait(name: string, given: unknown): Promise<schema.LeasesReport> {
-    const { lease } = checked("request", schema.HandOverRequest, given);
-    this.#context.engine.hubs.require("leaseWaits");
-    return { lost: (await this.#wait(this.#partitionOf(lease), { name, lease })) ? [lease] : [] };
+    const { leases: all } = checked("request", schema.LeasesRequest, given);
+    const { hubs } = this.#context.engine;
+    hubs.require("leaseWaits");
+    const groups = [...Map.groupBy(all, partitionIn)].map(async ([partition, leases]) =>
+      partition < hubs.ownership.partitions ? this.#wait(partition, { name, leases }) : leases,
+    );
+    return { lost: groups.length === 0 ? [] : await Promise.race(groups) };
   }
 
   /** Hands the person of a turn to a human. The turn can still reply. */

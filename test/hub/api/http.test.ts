@@ -115,8 +115,8 @@ test("the OpenAPI document is valid, and every route responds as documented", as
     await call(id, bot, { json: { lease, text: id === "reply" ? "a" : undefined } });
   await call("handOver", bot, { json: { lease } });
   await call("updateMe", {}, { json: { displayName: "Root" } });
-  for (const id of ["extend", "confirm"]) await call(id, bot, { json: { leases: [lease] } });
-  for (const id of ["fail", "wait"]) await call(id, bot, { json: { lease } });
+  for (const id of ["extend", "confirm", "wait"]) await call(id, bot, { json: { leases: [lease] } });
+  await call("fail", bot, { json: { lease } });
   await call("updatePerson", {}, { json: { handledBy: "human" } });
   await call("retry");
   await call("addNote", {}, { json: { id: "n", text: "a" } });

@@ -152,8 +152,7 @@ test("waiting for the end of a lease does not count against a rate", async () =>
   const bot = await at.user("bot", "write hub/endpoint/bot");
   const statuses = [];
   for (const route of ["wait", "wait", "extend", "extend"]) {
-    const body = route === "wait" ? { lease: "ended" } : { leases: [] };
-    statuses.push((await at.call(bot, `POST /v1/endpoints/bot/${route}`, body)).status === 429);
+    statuses.push((await at.call(bot, `POST /v1/endpoints/bot/${route}`, { leases: [] })).status === 429);
   }
   expect(statuses).toEqual([false, false, false, true]);
 });

@@ -125,6 +125,27 @@ test("a model gets the content of documents only on request", async () => {
   expect(contexts.map((context) => parts.filter((part) => context.includes(part)).length)).toEqual([1, 3, 4]);
 });
 
+test("a worker watches all its slow turns in one request, and Stop reaches each", async () => {
+  const shop = await Shop.open();
+  const wait = shop.hub.wait.bind(shop.hub);
+  let [open, most] = [0, 0];
+  shop.hub.wait = (...given) => {
+    most = Math.max(most, (open += 1));
+    return wait(...given).finally(() => (open -= 1));
+  };
+  const { turns } = startBot(shop.hub, hesitate, { leaseMs: 600_000 });
+  const people = ["ann", "bob", "cy", "dee", "ed"];
+  await shop.hub.putEndpoint("bot", { pull: true });
+  for (const name of people)
+    await shop.server.engine.append(name, [{ conversation: "trip", text: "q" }], {}, { isByPerson: true });
+  await expect.poll(() => turns).toHaveLength(people.length);
+  for (const turn of turns) {
+    await shop.hub.stop(turn.person, "trip");
+    await aborted(turn);
+  }
+  expect(most).toBe(1);
+});
+
 test("interrupting a growing answer stops its bot at the next piece, and no other endpoint", async () => {
   const shop = await Shop.open();
   const more = gate();

@@ -112,7 +112,7 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     expect((await client.context(name, { lease })).items.at(-1)).toEqual({ role: "user", text: "Hi" });
     expect(await client.reply(name, { lease, text: "Hello" })).toMatchObject({ text: "Hello", address: name });
     expect(await client.confirm(name, { leases: [lease] })).toEqual({ lost: [] });
-    expect(await client.wait(name, { lease })).toEqual({ lost: [lease] });
+    expect(await client.wait(name, { leases: [lease] })).toEqual({ lost: [lease] });
     expect([await client.listFailed(name), await client.retry(name)]).toEqual([{ items: [] }, { retried: 0 }]);
     await client.deleteEndpoint(name);
 
