@@ -26,6 +26,7 @@ export class Hashes {
   #revisions: number[] = [];
   /** On the monotonic clock. */
   #dueAt = 0;
+  #isVoid = false;
 
   constructor(options: ShipperOptions, archive: Archive) {
     this.#options = options;
@@ -39,7 +40,7 @@ export class Hashes {
 
   /** Whether a revision in this range has a hash. */
   covers(first: number, last: number): boolean {
-    return this.#revisions.some((revision) => first <= revision && revision <= last);
+    return !this.#isVoid && this.#revisions.some((revision) => first <= revision && revision <= last);
   }
 
   /** A hash is due at once if a restore would pass none, and otherwise regularly while there are writes. */
@@ -50,6 +51,11 @@ export class Hashes {
   /** Makes the next hash due now. */
   refresh(): void {
     this.#dueAt = 0;
+  }
+
+  /** Requires another hash, even of the same revision. The present files may need a key that is no longer in use. */
+  renew(): void {
+    this.#isVoid = true;
   }
 
   /** @param revision - must be restorable */
@@ -68,6 +74,7 @@ export class Hashes {
     // Members before 0.2.0 also hash their history, which a restore cannot repeat.
     if (answer.hashedFrom === revision)
       await writeJsonFile(folder, hashName(clusterId, revision), { clusterId, revision, hash: answer.hash });
+    this.#isVoid = false;
     this.#dueAt = performance.now() + Math.max(limits.hashMs, status.databaseBytes / BYTES_PER_MS);
     // The previous hash stays for a drill that has just listed the folder.
     const earlier = this.#revisions.filter((each) => each < revision);

@@ -178,6 +178,7 @@ export class Shipment {
     this.#fullAt = beganAt;
     this.#fullCount += 1;
     this.#isFullRequested = false;
+    this.hashes.renew();
     if (stored !== undefined) this.history.reach({ ...stored, timeMs: namedMs(stored) });
     logger.info("Full backup taken", { event: "shipping.full_backup_taken", name: stored?.name, revision, bytes });
   }

@@ -106,6 +106,19 @@ test.each<[string, (at: (name: string) => string) => void, RegExp]>([
   expect(readdirSync(scratch)).toEqual([]);
 });
 
+test("drills pass after encryption is turned on for a cluster without writes", async () => {
+  const [folder, { client: endpoints }] = [temporaryFolder(), await memberForTest(temporaryFolder(), "--name=a")];
+  const keyFile = join(temporaryFolder(), "key");
+  writeFileSync(keyFile, `${randomBytes(32).toString("base64")}\n`, { mode: 0o600 });
+  await runCommand(["put", "a", "1"], { endpoints });
+  for (const flags of [[], [`--seal-key-file=${keyFile}`]]) {
+    const stop = startShipper([folder, ...flags], { endpoints });
+    const argv = ["snapshot", "drill", folder, `--scratch-dir=${temporaryFolder()}`, ...flags];
+    await expect.poll(async () => (await runCommand(argv)).out).toContain("The keys match the hash");
+    await stop();
+  }
+});
+
 test("a drill takes the newest of a folder's full backups", async () => {
   const [folder, { client: endpoints }] = [temporaryFolder(), await memberForTest(temporaryFolder(), "--name=a")];
   for (const name of ["z", "a"]) {

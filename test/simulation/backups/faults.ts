@@ -35,7 +35,7 @@ export class BackupFaults {
     else if (kind === "shippers") await this.#interruptShipper(site, meanwhile);
     else if (kind === "members") await this.#interruptMembers(site, meanwhile);
     else if (kind === "outages") await this.#outage(meanwhile);
-    else if (kind === "losses") this.#lose(site);
+    else if (kind === "losses") await this.#lose(site);
     else await this.#jump(site, meanwhile);
     world.note(`end of fault: ${kind}`);
   }
@@ -79,8 +79,8 @@ export class BackupFaults {
     this.#judge.bucketWorks();
   }
 
-  #lose({ clusterId }: Site): void {
-    const { world, bucket } = this.#scene;
+  async #lose(site: Site): Promise<void> {
+    const [{ clusterId }, { world, bucket }] = [site, this.#scene];
     const names = [...bucket.files.keys()].filter((name) => name.startsWith(clusterId));
     if (names.length === 0) return;
     const lost = this.#random.chance(0.3) ? names : [this.#random.pick(names)];
@@ -88,6 +88,7 @@ export class BackupFaults {
     world.note(`lost: ${lost.join(" ")}`);
     for (const name of lost) bucket.files.delete(name);
     this.#judge.filesLost();
+    await this.#judge.checkAfterLoss(site);
   }
 
   async #jump(site: Site, meanwhile: () => Promise<void>): Promise<void> {

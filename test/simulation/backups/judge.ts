@@ -101,6 +101,17 @@ export class Judge {
     this.#checkState(site, outcome.machine, site.revision);
   }
 
+  /** Requires a warning if the remaining files show a later revision than a restore of the newest state returns. */
+  async checkAfterLoss(site: Site): Promise<void> {
+    const { revisionMax } = this.archiveOf(site.clusterId);
+    const outcome = await this.#restore(`${site.clusterId}/`, {});
+    if ("refusal" in outcome) return;
+    const { revision } = outcome.machine;
+    this.#checkState(site, outcome.machine, revision);
+    if (revision < revisionMax && !outcome.warning.includes("missing"))
+      throw new InvariantViolation(`A restore silently returns revision ${revision}, but files reach ${revisionMax}`);
+  }
+
   /**
    * Restores the whole bucket without a target.
    *
