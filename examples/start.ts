@@ -21,13 +21,16 @@ const origins = `http://127.0.0.1:${options.port},http://localhost:${options.por
 const dataDir = options["data-dir"] ?? (options.assistant ? ".concord/assistant" : ".concord/example");
 const { MODEL_URL = await startScriptedModel(), MODEL = "scripted" } = process.env;
 const children: ChildProcess[] = [];
-const stop = (): void => children.forEach((child) => child.kill());
+/** A second signal would cut the hub's shutdown short. */
+const stop = (): void => children.forEach((child) => child.killed || child.kill());
 
 /** Starts one of the three programs. If it ends, the others are stopped. */
 function start(command: string, [file = "", ...args]: readonly string[], env: object = {}): void {
   const child = spawn(command, [join(import.meta.dirname, file), ...args], {
     env: { ...process.env, ...env },
     stdio: ["ignore", "inherit", "inherit"],
+    // Ctrl-C must reach only this process, which passes it on.
+    detached: process.platform !== "win32" && process.stdin.isTTY,
   });
   children.push(child);
   child.on("error", (error) => console.error(`Cannot start ${command}: ${error.message}`));
@@ -47,7 +50,7 @@ async function tryToConnect(): Promise<{ hub: Hub; token: string } | undefined> 
   }
 }
 
-process.on("SIGINT", stop).on("SIGTERM", stop);
+process.on("SIGINT", stop).on("SIGTERM", stop).on("SIGHUP", stop);
 const flags = [
   `--listen=${new URL(url).host}`,
   `--data-dir=${dataDir}`,

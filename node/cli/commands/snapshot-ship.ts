@@ -40,7 +40,7 @@ export function registerShip(snapshot: Command, io: CommandIo): void {
     )
     .option("--drill-every <duration>", "interval between drills; default: none")
     .option(...SCRATCH_OPTION)
-    .option("--metrics-address <host:port>", "address for /metrics, /status and /livez")
+    .option("--metrics-address <host:port>", "address for /metrics, /status, /livez and /readyz")
     .option(...ENCRYPTION_OPTION)
     .action((prefix: string, flags: ShipFlags) => ship(prefix, flags, io));
 }
