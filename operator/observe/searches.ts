@@ -33,7 +33,7 @@ export async function observeSearches(
     scheduledDestinations: schedules.filter(({ suspend }) => suspend !== true).map(({ destination }) => destination),
     suspendedDestinations: schedules.filter(({ suspend }) => suspend === true).map(({ destination }) => destination),
     savedBackups: savedBackups(set, cluster),
-    backupLacksRoom: backupLacksRoom(set, cluster),
+    isRoomNeeded: isRoomNeeded(set, cluster),
   };
   const input = { ...known, ...facts };
   const ownerUid = objectUid(cluster);
@@ -64,12 +64,16 @@ function savedBackups({ backups }: CacheSet, { namespace, status: { clusterID } 
     });
 }
 
-const backupLacksRoom = ({ backups }: CacheSet, { namespace, name }: ClusterInfo): boolean =>
-  backups.values().some(({ metadata, spec, status }) => {
-    const outcome = conditionOf(status?.conditions, "Succeeded");
+function isRoomNeeded({ backups, operations }: CacheSet, { namespace, name, status }: ClusterInfo): boolean {
+  const isTaskHeldUp = [...backups.values(), ...operations.values()].some(({ metadata, spec, status: own }) => {
+    const outcome = conditionOf(own?.conditions, "Succeeded");
     const isOwn = metadata.namespace === namespace && spec.clusterRef.name === name;
     return isOwn && outcome?.status === "Unknown" && isLackOfRoom(outcome.reason);
   });
+  // These are the reasons of a shipper, a restore and a member that a quota has refused.
+  const refusals = ["PodRefused", "JobRefused", "FailedCreate"];
+  return isTaskHeldUp || (status.conditions ?? []).some(({ reason }) => refusals.includes(reason));
+}
 
 /** A pod on an unreachable node never ends, so it does not count. */
 async function formerPods(

@@ -59,8 +59,8 @@ export interface Observed {
   /** The destinations of the cluster's ConcordBackupSchedules that are not suspended. */
   readonly scheduledDestinations?: readonly BackupDestination[] | undefined;
   readonly suspendedDestinations?: readonly BackupDestination[] | undefined;
-  /** Whether a quota or the scheduler holds up one of the cluster's ConcordBackups. */
-  readonly backupLacksRoom?: boolean | undefined;
+  /** Whether a quota or the scheduler holds up a member, the shipper, a ConcordBackup or a ConcordOperation. */
+  readonly isRoomNeeded?: boolean | undefined;
   /** The successful ConcordBackups of the current cluster ID, newest first. */
   readonly savedBackups?: readonly SavedBackupInfo[] | undefined;
   /** The pods of an earlier cluster that are still stopping, while this one has yet to choose its data. */

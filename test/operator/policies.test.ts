@@ -58,6 +58,26 @@ describe("the operator under a namespace's policies", () => {
     await shows(JOBS, "b-delete", '"limits":{"memory":"1Gi"}');
   });
 
+  test.for(["backup", "restore"])("a check that has not finished gives way to a %s that lacks room", async (kind) => {
+    fake.createCluster("demo", { replicas: 1, bootstrap: { recover: { destinations: [{ s3: { bucket: "b" } }] } } });
+    await fake.ready();
+    await fake.until("the first check", () => fake.condition("demo", "Recoverable")?.reason === "NoBackupYet");
+    fake.kubelet.holdsJob = () => true;
+    const readingJobs = () => (fake.get("concord.io/concordclusters", "demo")?.["status"] as JsonObject)["readingJobs"];
+    await fake.until("one check", () => (readingJobs() as string[] | undefined)?.length === 1);
+    const [check = ""] = readingJobs() as string[];
+    const { uid } = fake.get(JOBS, check)!.metadata;
+    fake.delete(JOBS, check);
+    await fake.until("the next check", () => (fake.get(JOBS, check)?.metadata.uid ?? uid) !== uid);
+
+    requireLimits();
+    const confirmClusterID = fake.members.clusters[0]!.id;
+    if (kind === "backup") fake.createCustom("ConcordBackup", "b", { spec: BACKUP });
+    else fake.createOperation("back", { restore: { destination: DESTINATION, path: "1.snapshot", confirmClusterID } });
+    await fake.until("the check to go", () => fake.get(JOBS, check) === undefined);
+    expect(fake.condition("demo", "Recoverable")?.reason).toBe("NoBackupYet");
+  });
+
   test("a Job that the API server rejects is reported, and created once the cluster meets the policy", async () => {
     fake.createCluster("demo", { replicas: 1 });
     await fake.ready();

@@ -11,9 +11,9 @@ import { nextAction, progressOf, type SearchInput } from "./search.ts";
 
 const namesOf = (jobs: readonly KubernetesObject[]): string[] => jobs.map(({ metadata }) => metadata.name);
 
-/** Checks and drills give way to a backup, because a quota may have room for only one Job. */
+/** Checks and drills give way to all other work, because a quota may have room for only one Job. */
 const checkingJobs = (input: SearchInput): readonly KubernetesObject[] =>
-  input.backupLacksRoom === true ? [] : [...recoverabilityJobs(input), ...drillJobs(input)];
+  input.isRoomNeeded === true ? [] : [...recoverabilityJobs(input), ...drillJobs(input)];
 
 const searchNames = (input: SearchInput): string[] => namesOf([...recoveryJobs(input), ...earlierBackupJobs(input)]);
 

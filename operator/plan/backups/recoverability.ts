@@ -73,9 +73,10 @@ export function recoverableCondition(observed: Observed): ConditionValue {
   if (wanted.length === 0) return observed.cluster.spec.replicas === 0 ? meanwhile : unknown("NotChecked");
   if (wanted.some((search) => resultOf(observed, search) === undefined)) return meanwhile;
 
-  // If a quota or the scheduler blocks a check, the state of the backups is unknown.
+  // If a quota or the scheduler blocks a check, the state of the backups is unknown. A known problem stays.
   for (const progress of wanted.map(({ job }) => progressOf(observed, job)))
-    if (progress.type === "stuck" && isLackOfRoom(progress.reason)) return unknown("NotChecked", progress.message);
+    if (progress.type === "stuck" && isLackOfRoom(progress.reason))
+      return meanwhile.status === "False" ? meanwhile : unknown("NotChecked", progress.message);
 
   const { candidates, problems } = findingsOf(observed, wanted, (destination) => !isListed(observed, destination));
   const recovers = observed.cluster.spec.bootstrap?.recover !== undefined;

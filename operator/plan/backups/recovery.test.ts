@@ -213,6 +213,15 @@ test.for([true, false])("one failed check is reported once (the CRD has the list
   expect(healthOverTime(recovering(), isListKept)).toEqual(["Unknown", "True", "False", "True"]);
 });
 
+test("a check that lacks room does not clear a known problem", () => {
+  const start = recovering();
+  const { status } = search(start, { problems: ["wrong key"] }).next;
+  const { observed } = search({ ...start, cluster: { ...start.cluster, status } }, {});
+  const stuck = { state: "running", obstacle: { reason: "PodRefused", message: "no room" } } as const;
+  const searchJobs = observed.searchJobs!.map((job) => ({ ...job, ...stuck }));
+  expect(conditionOf(plan({ ...observed, searchJobs }, NOW).status.conditions, "Recoverable")?.status).toBe("False");
+});
+
 test("a check that is being deleted has no result", () => {
   const { observed } = search(recovering(), {});
   const searchJobs = observed.searchJobs!.map((job) => ({ ...job, deleting: true, message: "" }));
@@ -224,7 +233,7 @@ test("a check that is being deleted has no result", () => {
 test("checks give way to a backup that lacks room", () => {
   const { observed } = search(recovering(), {});
   const onJobs = (more: Situation) =>
-    plan({ ...observed, ...more, backupLacksRoom: true }, NOW).actions.filter(({ type }) =>
+    plan({ ...observed, ...more, isRoomNeeded: true }, NOW).actions.filter(({ type }) =>
       ["createJob", "deleteObject"].includes(type),
     );
   expect(onJobs({})).toMatchObject([{ type: "deleteObject", name: observed.searchJobs!.at(-1)!.name }]);

@@ -26,7 +26,7 @@ export type SearchInput = Pick<
   | "scheduledDestinations"
   | "suspendedDestinations"
   | "savedBackups"
-  | "backupLacksRoom"
+  | "isRoomNeeded"
 >;
 
 export interface Search {
