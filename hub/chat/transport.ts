@@ -40,6 +40,9 @@ interface Reading {
 
 const FAILED = "The assistant could not answer. Try again";
 
+/** Tells the hub to record it if the bot gives up on this question. */
+const ASKED_BY_TRANSPORT = { concordChat: true };
+
 /** After a temporary failure, the chat sends a message again by itself, so its stream stays open. */
 const isRejected = ({ problem }: ChatMessage): boolean => problem !== undefined && !isTemporary(problem);
 
@@ -163,7 +166,12 @@ export class HubChatTransport {
     if (old?.status === "unsent") this.chat.discard(old.id);
     const replaces = old?.status === "unsent" ? old.replaces : target;
     // An edit has the id of the message that it replaces, which that message keeps.
-    const options = { ...(id !== target && { id }), ...(replaces !== undefined && { replaces }), files };
+    const options = {
+      ...(id !== target && { id }),
+      ...(replaces !== undefined && { replaces }),
+      files,
+      metadata: ASKED_BY_TRANSPORT,
+    };
     const sending = this.chat.send(text.toWellFormed(), options);
     this.#replaced = undefined;
     reading.hasBegun = () => true;

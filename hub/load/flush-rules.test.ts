@@ -21,7 +21,7 @@ test.each([
   [512, true, 3072, 32],
   [65_536, true, 16_000, 128],
 ])("with %i MiB and an older hub: %s, the limits are %i people and %i MiB", (memory, hasOlderHub, people, journal) => {
-  expect(limitsFor(memory * MIB, hasOlderHub)).toMatchObject({ people, journalBytes: journal * MIB });
+  expect(limitsFor(memory * MIB, Infinity, hasOlderHub)).toMatchObject({ people, journalBytes: journal * MIB });
 });
 
 const LIMITS = { people: 100, journalBytes: 1000, recoveredBytes: 2000 };
@@ -97,4 +97,9 @@ test.each([
   [10, 1600, false],
 ])("with %i of 6,400 bytes beside a tail of %i, a person is a bystander: %s", (own, largest, expected) => {
   expect(isBystander(own, largest, 6400)).toBe(expected);
+});
+
+test("a small heap on a large machine holds no more people than in 0.5.0", () => {
+  expect(limitsFor(16_384 * MIB, 256 * MIB).people).toBe(16_000);
+  expect(limitsFor(16_384 * MIB, 4096 * MIB).people).toBe(75_000);
 });

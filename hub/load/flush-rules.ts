@@ -34,11 +34,13 @@ const USUAL_PEOPLE = 16_000;
 /**
  * Returns the limits of a hub with this much memory. The maximums bound what a restart must read.
  *
+ * @param heapBytes - V8's limit, which a flag can set far below half of the memory
  * @param hasOlderHub - a hub before 0.5.0 may take over, and would hold back writes until it is within its own limits
  */
-export const limitsFor = (memoryBytes: number, hasOlderHub = false): Limits => ({
+export const limitsFor = (memoryBytes: number, heapBytes: number, hasOlderHub = false): Limits => ({
   people: Math.min(
     hasOlderHub ? USUAL_PEOPLE : PEOPLE.max,
+    Math.max(USUAL_PEOPLE, Math.floor((2 * heapBytes - PEOPLE.otherBytes) / PEOPLE.bytes)),
     Math.max(PEOPLE.min, Math.floor((memoryBytes - PEOPLE.otherBytes) / PEOPLE.bytes)),
   ),
   journalBytes: Math.min((hasOlderHub ? 128 : 192) * MIB, memoryBytes / 16),

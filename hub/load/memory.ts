@@ -1,9 +1,11 @@
+import { getHeapStatistics } from "node:v8";
 import { memoryLimits } from "../../common/memory-limit.ts";
 
 const LIMITS = memoryLimits();
 
 /** The memory that this process and its SQL processes may use together. */
 export const MEMORY_BYTES = LIMITS.bytes;
+export const HEAP_BYTES = getHeapStatistics().heap_size_limit;
 /** With this much memory, caches and buffers have their full size. */
 export const AMPLE_MEMORY_BYTES = 2 * 1024 ** 3;
 

@@ -42,7 +42,7 @@ export async function sendFallback(context: Context, lease: Lease, text: string)
 export async function noteFailure({ engine }: Context, { offer, group, source }: Lease): Promise<void> {
   if (source.account !== undefined || !engine.hubs.supports("details")) return;
   const note = async (person: Person): Promise<void> => {
-    if (person.key?.id === offer.task.personId) await noteFailedAnswer(person, source.conversation, group.last);
+    if (person.key?.id === offer.task.personId) await noteFailedAnswer(person, source, group.last);
   };
   await engine.runner.write(offer.task.pseudonym, note).catch(ignoreUnreadable);
 }

@@ -78,6 +78,17 @@ function numberAfter(message: Message, known: Activity["number"]): Activity["num
   return known?.changed !== changed - 1 || (isNew && known.isInternational) ? undefined : { ...known, changed };
 }
 
+/** The one conversation that has made an activity stale. It is not stored, because an older hub would not update it. */
+const STALE_IN = new WeakMap<Activity, string>();
+
+export const staleConversationOf = (activity: Activity): string | undefined => STALE_IN.get(activity);
+
+function markStale(activity: Activity, { conversation }: Message, needsAll = false): void {
+  if (activity.stale === undefined) STALE_IN.set(activity, conversation);
+  else if (STALE_IN.get(activity) !== conversation) STALE_IN.delete(activity);
+  activity.stale = needsAll ? "all" : "recent";
+}
+
 /** Applies a change. `key.profile` must be the one that the person had at that time. */
 export function applyChange(activity: Activity, { message, wasHidden, mark }: Change, key: PersonKey): void {
   const { position, changed, status } = message;
@@ -91,21 +102,21 @@ export function applyChange(activity: Activity, { message, wasHidden, mark }: Ch
   } else if (position === changed) {
     // Releases up to 0.4.0 started waits without recording their conversation.
     const isUnrecorded = (activity.question?.position ?? 0) < ((activity.waiting ?? activity.asked)?.position ?? 0);
-    if (isUnrecorded && message.account === undefined && activity.hasSeveral !== true) activity.stale = "recent";
+    if (isUnrecorded && message.account === undefined && activity.hasSeveral !== true) markStale(activity, message);
     if (isLive(message)) addMessage(activity, message, isPersonsOwn({ mark }), key);
   } else if (!isLive(message)) removeMessage(activity, message);
   else if (message.direction === "in") addNames(activity, message, stampOf(message));
   else if (status === "failed" || status === "interrupted") {
-    if (isActive(message)) activity.stale = position === activity.agentReply?.position ? "all" : "recent";
+    if (isActive(message)) markStale(activity, message, position === activity.agentReply?.position);
   } else if (sideOf(message) === "reply") {
     // A reply that had failed or was interrupted counts again.
     addAgentReply(activity, message);
     const ends = ({ place, waiting, asked }: Wait): boolean =>
       ((waiting ?? (isByHuman(message, key) ? asked : undefined))?.position ?? Infinity) < position &&
       reaches(message, place, ownQuestionOf(activity));
-    if (waitsOf(activity).some(ends)) activity.stale = "recent";
+    if (waitsOf(activity).some(ends)) markStale(activity, message);
     else if (key.profile.handling?.askedMs !== undefined && (activity.answered ?? 0) < position)
-      activity.stale = "recent";
+      markStale(activity, message);
   }
 }
 
@@ -225,7 +236,7 @@ function addNames(activity: Activity, message: Message, stamp: Stamp): void {
 }
 
 function restoreMessage(activity: Activity, message: Message): void {
-  activity.stale = "recent";
+  markStale(activity, message);
   activity.messages += 1;
   activity.firstMs = Math.min(activity.firstMs ?? Infinity, Date.parse(message.time));
 }
@@ -236,7 +247,7 @@ function removeMessage(activity: Activity, message: Message): void {
   const isNewest = position === active?.position || timeMs === lastMs;
   const needsAll =
     [author, language, question, agentReply].some((each) => each?.position === position) || timeMs === firstMs;
-  activity.stale = needsAll || (isNewest && isShuffled === true) ? "all" : "recent";
+  markStale(activity, message, needsAll || (isNewest && isShuffled === true));
   activity.messages -= 1;
   if (position === active?.position) activity.active = undefined;
   if (timeMs === lastMs) activity.lastMs = undefined;

@@ -13,7 +13,7 @@ import {
   recordsOf,
 } from "../../journal/writer.ts";
 import { FileStates } from "./file-states.ts";
-import { fitted, MEMORY_BYTES } from "../../load/memory.ts";
+import { fitted, HEAP_BYTES, MEMORY_BYTES } from "../../load/memory.ts";
 import { probeWrites } from "../../load/space.ts";
 import type { AnyFeedItem, JournalListener } from "./listeners.ts";
 import { UnconfirmedMerges } from "./unconfirmed-merges.ts";
@@ -340,7 +340,7 @@ export class Partition {
   }
 }
 
-const limitsOf = ({ hubs }: Services): Limits => limitsFor(MEMORY_BYTES, !hubs.supports("largeBacklogs"));
+const limitsOf = ({ hubs }: Services): Limits => limitsFor(MEMORY_BYTES, HEAP_BYTES, !hubs.supports("largeBacklogs"));
 
 const confirmationKey = ({ prefix }: Services, { number }: Claim): string => `${prefix}directory/${number}`;
 

@@ -2,10 +2,18 @@ import type { Activity, PersonKey } from "../keys/keys.ts";
 import { isLive, isPersonsOwn, messageOf } from "../model/row.ts";
 import type { Message } from "../model/schema.ts";
 import { ignoreDamage } from "../parquet/files.ts";
-import { addMessage, addToRecent, isByHuman, isInOrder, sideOf, stampOf } from "../partition/activity.ts";
-import { handoverOf, questionOf, reaches } from "../partition/conversation/waits.ts";
+import {
+  addMessage,
+  addToRecent,
+  isByHuman,
+  isInOrder,
+  sideOf,
+  staleConversationOf,
+  stampOf,
+} from "../partition/activity.ts";
+import { handoverOf, questionOf, reaches, setWaits, waitsBefore } from "../partition/conversation/waits.ts";
 import type { Person } from "../partition/person.ts";
-import { blockAt, blocksIn, consistently, type FileFilter } from "../partition/reads.ts";
+import { blockAt, blocksIn, consistently, type FileFilter, lacksConversation } from "../partition/reads.ts";
 
 /** Makes `person.activity` current. It takes `person.writing` itself, and reads files only if the activity is stale. */
 export async function repairActivity(person: Person): Promise<void> {
@@ -19,12 +27,20 @@ export async function repairActivity(person: Person): Promise<void> {
         if (!isRead) unread.add(file);
         return !isRead;
       };
-      // In several conversations, an answer in one says nothing about the earlier messages in the others.
-      const first = old.stale === "all" || old.hasSeveral === true ? 1 : await startOfRecent(person, key, skips);
+      const first = old.stale === "all" ? 1 : await startOfReplay(person, key, skips);
       const activity: Activity =
         first === 1
           ? { messages: 0, receivedMs: old.receivedMs }
-          : { ...old, stale: undefined, waiting: undefined, asked: undefined, answered: undefined, active: undefined };
+          : {
+              ...old,
+              stale: undefined,
+              waiting: undefined,
+              asked: undefined,
+              waits: undefined,
+              answered: undefined,
+              active: undefined,
+            };
+      if (first > 1 && old.hasSeveral === true) setWaits(activity, waitsBefore(old, first, staleConversationOf(old)));
       for await (const { rows } of blocksIn(person, { first, last: person.tail.changed }, skips))
         for (const row of rows.filter(isLive)) {
           const message = messageOf(row);
@@ -62,26 +78,50 @@ export async function completeActivity(person: Person): Promise<void> {
   return completeActivity(person);
 }
 
-/** Returns the position of the newest answered message before which none can be waiting, or 1. */
-async function startOfRecent(person: Person, key: PersonKey, skips: FileFilter): Promise<number> {
+/** In several conversations, an answer says nothing about the others, so the replay must cover the changed one. */
+async function startOfReplay(person: Person, key: PersonKey, skips: FileFilter): Promise<number> {
+  if (person.activity.hasSeveral !== true) return startOfRecent(person, key, skips);
+  const conversation = staleConversationOf(person.activity);
+  // The wait for a human can reach back beyond any number of a bot's answers.
+  if (conversation === undefined || key.profile.handledBy === "human") return 1;
+  const lacksIt = lacksConversation(person, conversation);
+  const skipsOthers: FileFilter = async (file) => ((await lacksIt(file).catch(ignoreDamage)) ?? true) || skips(file);
+  return startOfRecent(person, key, skipsOthers, conversation);
+}
+
+/**
+ * Returns the position of the newest answered message before which none can be waiting, or 1.
+ *
+ * @param conversation - the only one to look at. A web chat's first question is early enough too
+ */
+async function startOfRecent(
+  person: Person,
+  key: PersonKey,
+  skips: FileFilter,
+  conversation?: string,
+): Promise<number> {
+  let earliest = 1;
   let hasAsked = false;
   let replies: Message[] = [];
   for (let last = person.tail.changed; last > 0;) {
     const { first, rows } = await blockAt(person, last, skips);
     for (const row of rows.filter((each) => each.position <= last && isLive(each)).reverse()) {
+      if (conversation !== undefined && row.conversation !== conversation) continue;
       const message = messageOf(row);
       if (!isInOrder(message) && person.activity.isShuffled === true) continue;
       const side = sideOf(message);
       const isAnswer = side === "reply" && (hasAsked || isByHuman(message, key));
-      // A reply through a channel always counts, so the message that it answers need not be found.
-      if (isAnswer && message.account !== undefined) return row.position;
+      // A reply through the person's channel always counts, so the message that it answers need not be found.
+      const isInPlace = conversation !== undefined || reaches(message, person.activity.question);
+      if (isAnswer && message.account !== undefined && isInPlace) return row.position;
       if (isAnswer) replies.push(message);
       if (side !== "person") continue;
       if (replies.some((reply) => reaches(reply, questionOf(message, isPersonsOwn(row))))) return row.position;
       replies = [];
+      if (conversation !== undefined && message.account === undefined) earliest = row.position;
       hasAsked ||= row.position <= handoverOf(key);
     }
     last = first - 1;
   }
-  return 1;
+  return earliest;
 }

@@ -125,6 +125,14 @@ test("a model gets the content of documents only on request", async () => {
   expect(contexts.map((context) => parts.filter((part) => context.includes(part)).length)).toEqual([1, 3, 4]);
 });
 
+test("a failed turn changes nothing in a conversation without details", async () => {
+  const shop = await Shop.open();
+  await shop.bot(() => Promise.reject(new Error("The model is down")), { attempts: 1 });
+  await ask(shop, "trip", "q");
+  await expect.poll(() => shop.hub.getEndpoint("bot")).toMatchObject({ failed: 1, waiting: 0 });
+  expect(await shop.hub.list("ann")).toMatchObject({ changed: 1 });
+});
+
 test("a worker watches all its slow turns in one request, and Stop reaches each", async () => {
   const shop = await Shop.open();
   const wait = shop.hub.wait.bind(shop.hub);

@@ -540,7 +540,7 @@ describe("a bucket", () => {
     const engine = await open({ history: "s3://bucket/chats", env: bucket.env, partitions: 1024 });
     bucket.answers = (request) =>
       request.startsWith("PUT") ? [403, "<Error><Code>AccessDenied</Code></Error>"] : undefined;
-    const text = "x".repeat((0.4 * PRESSURE.wait * limitsFor(MEMORY_BYTES).journalBytes) / 1024);
+    const text = "x".repeat((0.4 * PRESSURE.wait * limitsFor(MEMORY_BYTES, Infinity).journalBytes) / 1024);
     const append = () => engine.append("ann", [{ text }]);
     for (let at = 0; at < 3; at += 1) await append();
     await expect(append()).rejects.toMatchObject({ ...code("UNHEALTHY"), retryable: true });

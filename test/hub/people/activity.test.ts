@@ -6,6 +6,7 @@ import { repairActivity } from "../../../hub/history/people/activity-repair.ts";
 import { findRow } from "../../../hub/history/partition/reads.ts";
 import { appendMessages } from "../../../hub/history/partition/writes.ts";
 import { commitProgress } from "../../../hub/delivery/progress.ts";
+import { sized } from "../../support/depth.ts";
 import { TestDelivery } from "../../support/hub/delivery.ts";
 import { TestHistory } from "../../support/hub/history.ts";
 import { Prng } from "../../../test/support/prng.ts";
@@ -234,6 +235,24 @@ test("deleted and expired messages leave neither their name nor their time", asy
   expect((await rig.engine.people({ search: "oldname" })).items).toEqual([]);
 });
 
+test("a deletion in a new conversation reads no messages of the earlier ones, whose waits stay", async () => {
+  await using rig = await TestHistory.open();
+  const { engine } = rig;
+  await add(engine, { conversation: "old", role: "user", text: "Anyone?" });
+  await engine.flush();
+  const answer = await add(
+    engine,
+    { conversation: "new", role: "user", text: "Hi" },
+    { conversation: "new", role: "assistant", text: "Hello" },
+  );
+  await engine.delete(ANN, answer.id);
+  const read = await engine.runner.use(engine.pseudonymOf(ANN), ({ partition }) =>
+    vi.spyOn(partition.services.files, "content"),
+  );
+  expect((await engine.getPerson(ANN)).waitingIn).toEqual(["old", "new"]);
+  expect(read).not.toHaveBeenCalled();
+});
+
 test("the background job reads a history again only after its deletions have ended", async () => {
   await using rig = await TestHistory.open();
   const { engine } = rig;
@@ -249,7 +268,10 @@ test("the background job reads a history again only after its deletions have end
   expect(await isStale()).toBe(false);
 });
 
-test.each([1, 2, 3])("the entry always equals one that is read from the messages (seed %i)", async (seed) => {
+/** With the last two, a reply on another number once ended the wait after a deletion. */
+const SEEDS = [...Array.from({ length: sized(6, 500) }, (_, at) => at + 1), 786, 890];
+
+test.each(SEEDS)("the entry always equals one that is read from the messages (seed %i)", async (seed) => {
   await using rig = await TestHistory.open();
   const random = new Prng(seed);
   const stored: Message[] = [];
@@ -257,6 +279,9 @@ test.each([1, 2, 3])("the entry always equals one that is read from the messages
   const kinds: MessageInput[] = [IN, IN, { ...IN, senderName: "Ann" }, OUT, OUT, { ...OUT, sender: "Maria" }];
   kinds.push({ ...OUT, bulk: true }, { role: "user", text: "Web" }, { role: "assistant", text: "Web" });
   if (seed === 3) kinds.push({ role: "assistant", text: "Imported", time: "2019-05-01T10:00:00Z" });
+  for (const conversation of seed > 3 ? ["a", "b"] : [])
+    kinds.push({ conversation, role: "user", text: "Why?" }, { conversation, role: "assistant", text: "Because" });
+  if (seed > 3 && seed % 2 === 0) kinds.push({ ...IN, ...SALES }, { ...OUT, ...SALES });
   for (let step = 0; step < 120; step++) {
     const { engine } = rig;
     const [roll, recent] = [random.below(20), stored.at(-1 - random.below(4))];

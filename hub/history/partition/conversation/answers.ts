@@ -5,7 +5,7 @@ import { isShared, messageOf, type Row } from "../../model/row.ts";
 import type { Message } from "../../model/schema.ts";
 import { commitDetails, findDetails, type Stored } from "./details.ts";
 import type { Person } from "../person.ts";
-import { newestRows, rowAt } from "../reads.ts";
+import { findRow, newestRows, rowAt } from "../reads.ts";
 
 // Records that an answer was stopped or has failed, so that bots and pages learn of it after any restart (ADR 73).
 
@@ -45,10 +45,18 @@ export function commitStop(person: Person, stored: Stored, answers: readonly Row
   return result;
 }
 
-/** Records that a bot has given up on the changes of a conversation up to a number. */
-export async function noteFailedAnswer(person: Person, conversation: string, upTo: number): Promise<void> {
-  const stored = await findDetails(person, conversation);
-  commitDetails(person, stored, raised(stored.details, "failed", upTo));
+/**
+ * Records that a bot has given up on the changes of a conversation up to a number. That is a change without an event
+ * for other followers, so it needs a conversation that has details, or a question from the chat transport.
+ */
+export async function noteFailedAnswer(
+  person: Person,
+  question: Pick<Message, "id" | "conversation">,
+  upTo: number,
+): Promise<void> {
+  const [stored, row] = [await findDetails(person, question.conversation), await findRow(person, question.id)];
+  if (stored.record !== undefined || (row && messageOf(row).metadata?.["concordChat"]) === true)
+    commitDetails(person, stored, raised(stored.details, "failed", upTo));
 }
 
 const raised = (details: Details, field: "stopped" | "failed", number: number): Details => ({

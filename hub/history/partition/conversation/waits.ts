@@ -53,6 +53,15 @@ export function setWaits(activity: Activity, all: readonly Wait[]): void {
   else if (activity.waits !== undefined) activity.waits = undefined;
 }
 
+/** Returns the waits that have begun before a position, except that of one conversation. */
+export function waitsBefore(activity: Activity, first: number, except: string | undefined): Wait[] {
+  const earlier = (stamp: Stamp | undefined): Stamp | undefined =>
+    stamp && stamp.position < first ? stamp : undefined;
+  return waitsOf(activity)
+    .filter(({ place }) => place?.conversation !== except)
+    .map(({ place, waiting, asked }) => ({ place, waiting: earlier(waiting), asked: earlier(asked) }));
+}
+
 /**
  * Returns whether a reply answers the messages in a place. A reply through a channel also reaches a person who is in a
  * web chat. What the application has appended elsewhere is answered where the person reads.
