@@ -118,7 +118,7 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
       },
       {
         what: "Changes that wait for a flush, at each hub",
-        bound: `${bytesText(PRESSURE.wait * limitsFor(Infinity).journalBytes)}, or the changes of ${countText(PRESSURE.wait * limitsFor(Infinity).people)} people`,
+        bound: `${bytesText(PRESSURE.wait * limitsFor(Infinity, Infinity).journalBytes)}, or the changes of ${countText(PRESSURE.wait * limitsFor(Infinity, Infinity).people)} people`,
         beyond:
           "The limit is lower with less than 5 GiB of memory, or if the store or its disk has little space. " +
           "Each partition has an equal share. Further writes wait for a flush. Bulk messages, and people with several " +

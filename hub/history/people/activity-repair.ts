@@ -85,7 +85,8 @@ async function startOfReplay(person: Person, key: PersonKey, skips: FileFilter):
   // The wait for a human can reach back beyond any number of a bot's answers.
   if (conversation === undefined || key.profile.handledBy === "human") return 1;
   const lacksIt = lacksConversation(person, conversation);
-  const skipsOthers: FileFilter = async (file) => ((await lacksIt(file).catch(ignoreDamage)) ?? true) || skips(file);
+  const skipsOthers: FileFilter = async (file) =>
+    ((await Promise.resolve(lacksIt(file)).catch(ignoreDamage)) ?? true) || skips(file);
   return startOfRecent(person, key, skipsOthers, conversation);
 }
 
