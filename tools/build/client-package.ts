@@ -2,7 +2,7 @@
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "./bundle.ts";
-import { copyDeclarations } from "./declarations.ts";
+import { copyDeclarations, copyName } from "./declarations.ts";
 import { buildExports } from "./library.ts";
 import { licenceNotices, packageFolders } from "./licences.ts";
 
@@ -30,11 +30,11 @@ function manifest(): object {
     type: "module",
     engines: { node: ">=20.19" },
     exports: {
-      ".": { types: `./types/${TYPES.client}`, default: "./client.js" },
-      "./hub": { types: `./types/${TYPES.hub}`, node: "./hub.js", default: "./hub.browser.js" },
-      "./chat": { types: `./types/${TYPES.chat}`, default: "./chat.js" },
-      "./keyv": { types: `./types/${TYPES.keyv}`, default: "./keyv.js" },
-      "./openfeature": { types: `./types/${TYPES.openfeature}`, default: "./openfeature.js" },
+      ".": { types: `./types/${copyName(TYPES.client)}`, default: "./client.js" },
+      "./hub": { types: `./types/${copyName(TYPES.hub)}`, node: "./hub.js", default: "./hub.browser.js" },
+      "./chat": { types: `./types/${copyName(TYPES.chat)}`, default: "./chat.js" },
+      "./keyv": { types: `./types/${copyName(TYPES.keyv)}`, default: "./keyv.js" },
+      "./openfeature": { types: `./types/${copyName(TYPES.openfeature)}`, default: "./openfeature.js" },
     },
     peerDependencies,
     peerDependenciesMeta,

@@ -10,7 +10,11 @@ const TYPEBOX = join(ROOT, "node_modules/typebox/build/index.d.mts");
 /** Matches the start of an import or export up to the name of its module, and that name. */
 const IMPORT = /(^(?:import|export|\})[^"'\n]* from |\bimport\()["']([^"']+)["']/gm;
 
-const withSlashes = (path: string): string => path.replaceAll(sep, "/");
+/** Matches a literal, or a sign with the spaces around it, which it does not need. */
+const SPACING = /("[^"\n]*"|'(?:\\.|[^'\n])*'|`[^`]*`)| *([,:?|&;{}()[\]]) */g;
+
+/** Returns the name of a declaration's copy. All are in one folder, because each folder takes a block on the disk. */
+export const copyName = (file: string): string => relative(DIST, resolve(DIST, file)).replaceAll(sep, ".");
 const declarationOf = (importer: string, name: string): string =>
   resolve(dirname(importer), name).replace(/\.(m?)[jt]s$/, ".d.$1ts");
 
@@ -38,7 +42,9 @@ function ambientModule(file: string, text: string, ambientName: (file: string) =
     .replace(/^ *\/\*\*[^]*?\*\/\r?\n/gm, "")
     .replace(IMPORT, (_, start: string, name: string) => `${start}"${ambientName(declarationOf(file, name))}"`)
     .replace(/^(export )?declare /gm, "$1")
-    .replace(/^ +/gm, "");
+    .replace(/^ +/gm, "")
+    .replace(/^import .*/gm, (line) => line.replaceAll(" type ", " "))
+    .replace(SPACING, (_, literal: string | undefined, sign: string) => literal ?? sign);
   return `declare module "${ambientName(file)}" {\n${body}}\n`;
 }
 
@@ -46,25 +52,27 @@ function ambientModule(file: string, text: string, ambientName: (file: string) =
 export function copyDeclarations(entries: readonly string[], target: string): string[] {
   const [own, typebox] = [withImported(entries.map((entry) => join(DIST, entry))), withImported([TYPEBOX])];
   // Ambient modules are global, so those of two versions in one program need different names.
-  const [prefix, files] = [`concord-${packageInfo(ROOT).version}`, [...typebox.keys()]];
+  const [prefix, files] = [`c${packageInfo(ROOT).version}`, [...typebox.keys()]];
   const ambientName = (file: string): string => `${prefix}/${files.indexOf(file)}`;
-  const ambientFile = join(target, "typebox.d.ts");
+  mkdirSync(target, { recursive: true });
   for (const [file, text] of own) {
-    const copy = join(target, relative(DIST, file));
+    const copy = join(target, copyName(file));
     // Tabs make the package smaller.
     const indented = text.replace(/^( {4})+/gm, (spaces) => "\t".repeat(spaces.length / 4));
-    const changed = indented.replace(IMPORT, (whole, start: string, name: string) =>
-      name === "typebox" ? `${start}"${ambientName(TYPEBOX)}"` : whole,
-    );
-    const reference = `/// <reference path="${withSlashes(relative(dirname(copy), ambientFile))}" />\n`;
-    mkdirSync(dirname(copy), { recursive: true });
-    writeFileSync(copy, changed === indented ? changed : reference + changed);
+    const changed = indented.replace(IMPORT, (whole, start: string, name: string) => {
+      if (name === "typebox") return `${start}"${ambientName(TYPEBOX)}"`;
+      return name.startsWith(".")
+        ? `${start}"./${copyName(declarationOf(file, name)).replace(/d\.ts$/, "js")}"`
+        : whole;
+    });
+    const reference = changed.includes(ambientName(TYPEBOX)) ? '/// <reference path="typebox.d.ts" />\n' : "";
+    writeFileSync(copy, reference + changed);
   }
   // The clients support `await using`, whose types a project for browsers does not have by default.
   const library = '/// <reference lib="esnext.disposable" />\n';
   const all = [...own.values(), ...typebox.values()].join("");
   const named = new Set([...all.matchAll(/\btypeof (?:\w+\.)?(\w+)/g)].map(([, name]) => name));
   const modules = [...typebox].map(([file, text]) => ambientModule(file, withoutFunctions(text, named), ambientName));
-  writeFileSync(ambientFile, library + modules.join(""));
+  writeFileSync(join(target, "typebox.d.ts"), library + modules.join(""));
   return [...own.keys(), ...typebox.keys()];
 }
