@@ -29,7 +29,8 @@ describe.runIf(missing === undefined)(`power cuts${missing === undefined ? "" : 
         trace.events.findIndex(({ type }) => type === "sync"),
       );
       for (const each of [trace, await lab().record(name, "2", killed)]) {
-        const { states, violations } = await cut(lab(), each, { name, seed: "1", perCut: 10 });
+        // The log prepares its next segment beside its appends, so the number of states varies between recordings.
+        const { states, violations } = await cut(lab(), each, { name, seed: "1", perCut: 40 });
         expect(violations).toEqual([]);
         expect(states.size).toBeGreaterThan(30);
       }
