@@ -154,8 +154,15 @@ async function remove(_: Shop, user: ChatUser, request: Request, { human }: Step
 }
 
 const look = event(async (_, user, request, { human }) => {
-  const found = (await request<MatchPage>(`GET ${own(human)}/search?search=chat&conversation=${TRIP}&limit=100`)).body;
-  expectSame("a search finds another branch", idsOf(found.items).reverse(), idsOf(pathFrom(user.root)));
+  // A page also ends when the search's time is up, so only the cursor tells whether more follow.
+  const found: string[] = [];
+  const search = `GET ${own(human)}/search?search=chat&conversation=${TRIP}&limit=3`;
+  for (let cursor: string | undefined = ""; cursor !== undefined;) {
+    const page: MatchPage = (await request<MatchPage>(`${search}${cursor && `&cursor=${cursor}`}`)).body;
+    found.push(...idsOf(page.items));
+    cursor = page.cursor;
+  }
+  expectSame("a search finds another branch", found.reverse(), idsOf(pathFrom(user.root)));
   const files = Object.values(unzipSync((await request(`GET ${own(human)}/export`)).bytes));
   const marks = new Set(
     Buffer.concat(files)
