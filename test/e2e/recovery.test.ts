@@ -89,7 +89,7 @@ scenario("a cluster that is deleted and applied again continues with its data", 
   await empty.create({ ...SPEC, replicas: 1 });
   await empty.waitReady();
   const table = await kubectl("-n", NAMESPACE, "get", "concord", "again");
-  expect(table).toMatch(/RETAINEDDATA +HEALTHY +CAUSE\n.* True +False +VolumesRetained\n$/);
+  expect(table).toMatch(/RETAINEDDATA +HEALTHY +CAUSE +PROVEN\n.* True +False +VolumesRetained *\n$/);
   await kubectl("-n", NAMESPACE, "delete", "concordcluster", "again");
   return figures;
 });
