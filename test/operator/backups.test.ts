@@ -186,6 +186,8 @@ describe("the operator and backups", () => {
     });
     await fake.until("a Job", () => commands.length > 0);
     fake.patchCluster("demo", { spec: restore("right") });
+    // The fault applies to a name, so without it a Job with the wrong path would succeed too.
+    await fake.until("the corrected Job", () => commands.some((command) => command.includes("/backups/right")));
     fake.kubelet.brokenJobs.clear();
     await fake.ready();
     expect(commands[0]).toContain("/backups/a typo");
