@@ -31,6 +31,8 @@ export async function tourHub(profile: Profile, look: Visitor): Promise<void> {
   await view("saved-reply", "A short word");
   for (const name of ["Cancel", "Close"]) await button(page, name).click();
   await button(page, "Private note").click();
+  // The note takes the focus in the next frame, and would get the words that are meant for the search.
+  await field(page, "Private note").and(page.locator(":focus")).waitFor();
   await field(page, "Search").fill("lamp");
   await page.getByRole("link", { name: "arrived broken" }).last().click();
   await view("note", "Only your team sees");
