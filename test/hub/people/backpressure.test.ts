@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
+import { Flusher } from "../../../hub/history/files/flusher.ts";
 import { openEngine } from "../../../hub/history/open.ts";
 import { TestDelivery, NEVER_MS } from "../../support/hub/delivery.ts";
 import { TestHistory } from "../../support/hub/history.ts";
@@ -78,7 +79,11 @@ test("a partition whose writers wait is flushed before the people who are only d
   vi.spyOn(last.partition, "journalPressure", "get").mockImplementation(() => (last.files.length === 0 ? 9 : 0));
   const written = rig.engine.append(urgent, [{ text: "b" }]);
   await expect.poll(() => last.admitting.isLocked).toBe(true);
+  // The order in which flushes start is the hub's choice. The order in which they end also depends on the disk.
+  using started = vi.spyOn(Flusher.prototype, "flush");
   flushes.release();
   await written;
-  expect(people.filter(({ files }) => files.length > 0).length).toBeLessThan(due.length / 2);
+  const order = started.mock.calls.map(([{ pseudonym }]) => pseudonym);
+  // One of the people who are due may go first, so that they cannot starve.
+  expect(order.slice(0, 2)).toContain(last.pseudonym);
 });
