@@ -176,15 +176,20 @@ test("the manual's commands recover `concord node` from a survivor's disk", asyn
   const healthy = () => expect.poll(report, SELDOM).toEqual({ members: 3, problems: [] });
 
   const folder = temporaryFolder();
-  const replicas = [start(0, folder), start(1), start(2)];
+  const [survivor, ...lost] = [start(0, folder), start(1), start(2)];
   await healthy();
-  await command(0, "put", "flag", "on");
-  await Promise.all(replicas.map((replica) => replica.crash()));
+  expect(await command(0, "put", "flag", "on")).toMatchObject({ status: 0 });
+  // The other two may have acknowledged the write alone. The survivor has it once it serves it, and a stop saves it.
+  expect(await command(0, "get", "flag")).toMatchObject({ out: "on\n", err: "" });
+  await Promise.all(lost.map((replica) => replica.crash()));
+  expect(await survivor.stop("SIGTERM")).toMatchObject({ status: 0 });
 
   await runBlock("mv data data.old", folder);
-  replicas.push(start(0, folder), start(1), start(2));
+  start(0, folder);
+  start(1);
+  start(2);
   await healthy();
-  expect((await command(2, "get", "flag")).out).toContain("on");
+  expect(await command(2, "get", "flag")).toMatchObject({ out: "on\n", err: "" });
 });
 
 test("the manual's commands recover an embedded cluster from a survivor in memory", async () => {
