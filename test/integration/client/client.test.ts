@@ -305,12 +305,17 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       const watch = client.watch({ prefix: "k" });
       await watch.started;
       const seen = valuesOf(watch, 201);
+      let connectionsAtCut = 0;
       for (let at = 0; at < 200; at += 1) {
         await writer.put("k", String(at));
-        if (at % 23 === 0) proxy.cut();
+        if (at % 23 !== 0) continue;
+        // The writer can outrun the client's backoff, and a cut would then find no connection.
+        await until(() => proxy.connections > connectionsAtCut);
+        connectionsAtCut = proxy.connections;
+        proxy.cut();
       }
       expect(await seen).toEqual(from(2, 201));
-      expect(proxy.connections).toBeGreaterThan(2);
+      expect(proxy.connections).toBeGreaterThan(9);
     });
 
     test("starts before the program's next request", async () => {
