@@ -1,5 +1,5 @@
 // Translates the system calls that strace printed into the events of a trace.
-import { relative, resolve } from "node:path";
+import { dirname, relative, resolve } from "node:path";
 import { MARK_PREFIX } from "./mark.ts";
 import { Model } from "./model.ts";
 import type { Trace, TraceEvent } from "./trace.ts";
@@ -28,6 +28,8 @@ interface Descriptor {
 
 const bytesOf = (escaped: string): Buffer => Buffer.from(escaped.replaceAll("\\x", ""), "hex");
 const stringsOf = (args: string): string[] => args.split('"').filter((_, index) => index % 2 === 1);
+/** Returns whether a call may create its last path. */
+const createsName = ({ name, args }: Call): boolean => /^(mkdir|link|rename)/.test(name) || args.includes("O_CREAT");
 
 /** Continues a trace with the calls that concern the directory `root`. */
 export function traceOf(calls: readonly Call[], before: Trace, root: string, ignore: RegExp | undefined): Trace {
@@ -35,6 +37,7 @@ export function traceOf(calls: readonly Call[], before: Trace, root: string, ign
   const events = [...before.events];
   const descriptors: Descriptor[] = [];
   const positions: number[] = [];
+  const applied = new Set<Call>();
   const emit = (event: TraceEvent): void => {
     events.push(event);
     model.apply(event);
@@ -51,13 +54,30 @@ export function traceOf(calls: readonly Call[], before: Trace, root: string, ign
     return node;
   };
 
-  function onPaths({ name, args, result }: Call): void {
-    const paths = [...args.matchAll(/(?:<([^>]*)>, )?"([^"]*)"/g)].map(([, base = "", path = ""]) =>
+  const pathsOf = ({ args }: Call): (string | undefined)[] =>
+    [...args.matchAll(/(?:<([^>]*)>, )?"([^"]*)"/g)].map(([, base = "", path = ""]) =>
       inside(resolve(bytesOf(base).toString(), bytesOf(path).toString())),
     );
+
+  /** A thread can use a name before strace reports the return of the call that created it, so that call goes first. */
+  function ensureCreated(path: string): void {
+    if (model.find(path) !== undefined) return;
+    const isCreator = (call: Call): boolean =>
+      call.began < positions.length && !applied.has(call) && createsName(call) && pathsOf(call).at(-1) === path;
+    const creator = calls.slice(positions.length).find(isCreator);
+    if (creator !== undefined) onPaths(creator);
+  }
+
+  function onPaths(call: Call): void {
+    if (applied.has(call)) return;
+    applied.add(call);
+    const { name, args, result } = call;
+    const paths = pathsOf(call);
     if (paths.every((each) => each === undefined)) return;
     const [path, target] = paths as [string, string];
     if (paths.includes(undefined) || /O_TMPFILE|RENAME_EXCHANGE/.test(args)) throw unknown(name, paths.join(" "));
+    for (const each of paths as string[])
+      ensureCreated(createsName(call) && each === paths.at(-1) ? dirname(each) : each);
     const found = model.find(path);
     if (/^open(at)?$/.test(name)) {
       if (found === undefined && !args.includes("O_CREAT")) return;

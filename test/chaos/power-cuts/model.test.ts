@@ -1,5 +1,6 @@
 import { rmSync } from "node:fs";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { traceOf } from "./calls.ts";
 import { scratchDirectory } from "./image.ts";
 import { record, whyNoRecorder } from "./record.ts";
 import { crashStates } from "./states.ts";
@@ -72,4 +73,20 @@ describe.skipIf(missing !== undefined)(`the model of power cuts${missing === und
       fs.readSync(f, Buffer.alloc(1)); fs.writeSync(f, "c");`;
     await expect(recorded(script)).rejects.toThrow("does not reproduce f");
   });
+});
+
+it("orders a call after the concurrent call that created its directory", () => {
+  const hex = (text: string): string => Buffer.from(text).toString("hex");
+  const calls = [
+    { name: "openat", args: `"${hex("/data/a/b")}", O_RDONLY`, result: "3", began: 0 },
+    { name: "fsync", args: `3<${hex("/data/a/b")}>`, result: "0", began: 1 },
+    { name: "mkdir", args: `"${hex("/data/a/b")}", 0777`, result: "0", began: 0 },
+    { name: "mkdir", args: `"${hex("/data/a")}", 0777`, result: "0", began: 0 },
+  ];
+  const { events } = traceOf(calls, { initial: new Map(), events: [] }, "/data", undefined);
+  expect(events.filter(({ type }) => type !== "create")).toMatchObject([
+    { what: "create a" },
+    { what: "create a/b" },
+    { type: "sync", path: "a/b" },
+  ]);
 });
