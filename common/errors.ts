@@ -203,10 +203,11 @@ export function isErrorCode(text: unknown): text is ErrorCode {
 }
 
 /**
- * Returns the code to put in responses, so that a caller needs to handle only one code for failed authentication. The
- * exact code is sent separately.
+ * Returns the code to put in responses, which a client falls back on if it does not know the exact code. The exact code
+ * is sent separately.
  */
 export function generalCode(code: ErrorCode): ErrorCode {
+  if (code === "CONCORD_ROWS_UNREAD") return "CONCORD_INVALID_ARGUMENT";
   return code === "CONCORD_CREDENTIALS_MISSING" ? "CONCORD_UNAUTHENTICATED" : code;
 }
 

@@ -52,7 +52,7 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
       CONCORD_KEY_NOT_FOUND: "",
       CONCORD_CONDITION_FAILED: "The key is not at the expected revision, or exists although it should not.",
       CONCORD_ROWS_UNREAD:
-        "Narrow the selection, or [skip those keys](../develop/queries.md#skipped-keys) with `partial`.",
+        "Narrow the selection, or [skip those keys](../develop/queries.md#skipped-keys) with `partial`. REST reports this code in `type`, and `CONCORD_INVALID_ARGUMENT` in `code`.",
       CONCORD_VALUE_INVALID:
         "Raised by a [typed view](../develop/typed-json.md#invalid-values). Replace or delete the key.",
       CONCORD_COMPACTED: "That part of the history was discarded. Read the current keys, and watch from there.",

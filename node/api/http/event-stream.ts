@@ -25,11 +25,16 @@ export interface EventStreamOptions {
 /**
  * A watch as Server-Sent Events. All changes of a revision form one message whose id is that revision, so a client that
  * reconnects with its last id resumes without gaps or duplicates.
+ *
+ * Clients such as `EventSource` reconnect after any stream, and stop only at an error status. A watch that may be refused
+ * therefore examines its first revision before the response begins.
  */
 export class EventStream {
   readonly #response: HttpResponse;
   readonly #options: EventStreamOptions;
   readonly #delivery: WatchDelivery;
+  #isRunning = false;
+  #hasBegun = false;
   #settle: () => void = () => undefined;
   #fail: (error: unknown) => void = () => undefined;
   /** Revision of the partly written message; 0 if there is none. */
@@ -41,14 +46,18 @@ export class EventStream {
     this.#response = response;
     this.#options = options;
     const writer = {
-      hasSpace: () => response.headersSent && !response.writableNeedDrain,
+      hasSpace: () => this.#isRunning && !response.writableNeedDrain,
       changes: (batches: readonly WatchBatch[]) => batches.forEach((batch) => this.#changes(batch)),
       progress: (revision: number, unread?: number) => this.#progress(revision, unread),
       ended: (end: NonNullable<Watch["end"]>) => this.#ended(end),
-      failed: (error: unknown) =>
-        isAuthRejection(error) || isRowsUnread(error) ? this.#rejected(error) : this.#fail(error),
+      failed: (error: unknown) => this.#failed(error),
     };
-    this.#delivery = new WatchDelivery(open, writer, options);
+    const openAndBegin = (onWake: () => void): Watch =>
+      open(() => {
+        onWake();
+        this.#beginIfExamined();
+      });
+    this.#delivery = new WatchDelivery(openAndBegin, writer, options);
   }
 
   /** Resolves when the client, the watch or the server ended it. */
@@ -65,20 +74,12 @@ export class EventStream {
     response.once("close", this.#settle).on("drain", onDrain);
     try {
       if (response.destroyed) return;
-      response.writeHead(200, {
-        "content-type": "text/event-stream",
-        "cache-control": "no-store",
-        "x-content-type-options": "nosniff",
-        // nginx and similar proxies would otherwise buffer events.
-        "x-accel-buffering": "no",
-        connection: "close",
-      });
-      // Send an id immediately, so that a client that disconnects before the first change can still resume.
-      const { startRevision } = this.#options;
-      this.#progress(startRevision > 0 ? startRevision - 1 : this.#delivery.startedAt);
+      this.#isRunning = true;
+      this.#beginIfExamined();
       this.#delivery.resume();
       await over;
     } finally {
+      this.#isRunning = false;
       clearInterval(ticker);
       response.off("close", this.#settle).off("drain", onDrain);
       this.#delivery.cancel();
@@ -90,28 +91,62 @@ export class EventStream {
 
   /** Ends the stream on shutdown. The client resumes at another member. */
   end(): void {
+    this.#begin();
     this.#settle();
   }
 
   /** Ends the stream as after a compaction, because the client has to list again. */
   endAsRolledBack(): void {
-    if (!this.#response.writableEnded) this.#ended({ reason: "compacted", compactRevision: 0 });
+    if (this.#isRunning) this.#ended({ reason: "compacted", compactRevision: 0 });
+  }
+
+  #beginIfExamined(): void {
+    if (this.#hasBegun) return;
+    const { inParts, startRevision } = this.#options;
+    const { writtenRevision, startedAt } = this.#delivery;
+    if (inParts || writtenRevision >= Math.min(startRevision, startedAt)) this.#begin();
+  }
+
+  #begin(): void {
+    if (this.#hasBegun || !this.#isRunning) return;
+    this.#hasBegun = true;
+    this.#response.writeHead(200, {
+      "content-type": "text/event-stream",
+      "cache-control": "no-store",
+      "x-content-type-options": "nosniff",
+      // nginx and similar proxies would otherwise buffer events.
+      "x-accel-buffering": "no",
+      connection: "close",
+    });
+    // Send an id immediately, so that a client that disconnects before the first change can still resume.
+    const { startRevision } = this.#options;
+    this.#progress(startRevision > 0 ? startRevision - 1 : this.#delivery.startedAt);
   }
 
   #ended({ reason, compactRevision }: NonNullable<Watch["end"]>): void {
+    this.#begin();
     // This message has no id, because resuming automatically after the compaction would skip changes.
     if (reason === "compacted" && this.#openRevision === 0)
       this.#response.write(messageOf("compacted", { compactRevision } satisfies WatchCompacted));
     this.#settle();
   }
 
-  #rejected(rejection: Error): void {
-    if (this.#openRevision === 0) this.#response.write(messageOf("refused", problemOf(rejection)));
+  #failed(error: unknown): void {
+    this.#isRunning = false;
+    if (!this.#hasBegun || !(isAuthRejection(error) || isRowsUnread(error))) {
+      this.#fail(error);
+      return;
+    }
+    // A client that reconnects then starts at the refused change, and gets the error as its response.
+    const { writtenRevision } = this.#delivery;
+    if (isRowsUnread(error) && writtenRevision >= this.#options.startRevision) this.#progress(writtenRevision);
+    if (this.#openRevision === 0) this.#response.write(messageOf("refused", problemOf(error)));
     this.#settle();
   }
 
   /** Sends an idle client the watch's progress, or only a keep-alive while the progress is uncertain. */
   #tick(): void {
+    this.#begin();
     if (!this.#delivery.wasSilent() || this.#response.writableNeedDrain || this.#openRevision !== 0) return;
     if (this.#delivery.isSynced) this.#progress(this.#delivery.writtenRevision);
     else this.#response.write(":\n\n");
@@ -133,6 +168,7 @@ export class EventStream {
 
   /** A revision that is too large for one write is still one message, sent in several writes. */
   #changes(batch: WatchBatch): void {
+    this.#begin();
     this.#bookmark();
     if (this.#openRevision === 0 && !batch.partial) {
       this.#response.write(completeText(batch));

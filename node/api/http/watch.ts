@@ -30,7 +30,7 @@ const watch = endpoint({
     "- `compacted` (WatchCompacted): the final message, if history that the watch has not seen was discarded, or if the",
     "  cluster was rolled back to before `Last-Event-ID`. List again, and watch from the revision after the list's.",
     "- `refused` (Problem): the final message, if the permission or the credential was revoked, or if `where` cannot",
-    "  evaluate a change. Reconnecting does not help.",
+    "  evaluate a change. A client that reconnects gets the problem as its response.",
     "",
     "A client that reconnects with the id of the last message it received resumes after that message, with no gaps",
     "and no duplicates.",
@@ -52,7 +52,13 @@ const watch = endpoint({
       messages: { change: WatchChanges, progress: WatchProgress, compacted: WatchCompacted, refused: Problem },
     },
   ],
-  problems: ["CONCORD_PERMISSION_DENIED", "CONCORD_WAITING", "CONCORD_STOPPED", "CONCORD_TOO_MANY_REQUESTS"],
+  problems: [
+    "CONCORD_PERMISSION_DENIED",
+    "CONCORD_WAITING",
+    "CONCORD_STOPPED",
+    "CONCORD_TOO_MANY_REQUESTS",
+    "CONCORD_ROWS_UNREAD",
+  ],
   async handle(exchange, { query }, context) {
     const lastEventId = integerHeader(exchange, "Last-Event-ID");
     // A browser reconnects with the original URL and adds this header, so the header takes precedence.

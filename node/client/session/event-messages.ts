@@ -41,12 +41,8 @@ export async function* eventMessages(
   for await (const chunk of body) {
     parser.feed(decoder.decode(chunk, { stream: true }));
     for (const { event = "", data } of events.splice(0)) {
-      if (event === "refused") {
-        const { code, detail } = JSON.parse(data) as { readonly code: string; readonly detail: string };
-        if (code === "CONCORD_ROWS_UNREAD") throw new ConcordError(code, detail);
-        // The watch then resumes as usual. It either succeeds with a new token or gets the rejection as its response.
-        return undefined;
-      }
+      // The watch then resumes as usual. It either succeeds with a new token or gets the rejection as its response.
+      if (event === "refused") return undefined;
       yield messageOf(event, JSON.parse(data));
     }
   }

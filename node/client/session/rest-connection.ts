@@ -6,7 +6,6 @@ import type { ConnectionSettings } from "./connection-settings.ts";
 import { type Call, collect, HttpConnection, neverSent } from "../http-connection.ts";
 import { StallTolerantTimeout } from "../../../common/stall-tolerant-timeout.ts";
 import type { StoreStatus } from "../../contract/rest.ts";
-import { isRowsUnread } from "../../contract/unread.ts";
 import { CLUSTER_ID_HEADER, jsonBytesMax, requestTooLarge } from "../../contract/rest-limits.ts";
 import {
   type Bookmark,
@@ -125,8 +124,7 @@ export class RestConnection implements MemberConnection {
     void begun.then(() => this.#startingWatches.delete(begun));
     this.#follow(id, { ...watchCallOf(watch), ...mode }, signal, onBegun)
       .catch((error: unknown) => {
-        if (isRowsUnread(error) || (ConcordError.is(error) && isRejection(error.code)))
-          this.#reportEnd(id, rejection(id, error));
+        if (ConcordError.is(error) && isRejection(error.code)) this.#reportEnd(id, rejection(id, error));
         else if (!signal.aborted) this.#end(unreachable(this.url, error));
       })
       .finally(() => {

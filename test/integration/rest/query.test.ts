@@ -70,6 +70,35 @@ describe("queries over REST", () => {
     await expect(changes.next()).rejects.toThrow("Cannot evaluate the filter");
   });
 
+  test.each([
+    ["at once", 0],
+    ["after many other changes", 5000],
+  ])("end a watch that only reconnects, at a change that cannot be evaluated %s", async (_, others) => {
+    const url = `${server.url}/api/v1/watch?prefix=huge&${where({ "/port": { gt: 2 } })}`;
+    const live = await fetch(url);
+    for (let at = 0; at < others; at += 100) {
+      const success = Array.from({ length: 100 }, (_, key) => ({ put: { keyText: `huge/${key}`, valueText: "{}" } }));
+      await rest.send("POST", "/api/v1/txn", { success });
+    }
+    await put("huge", { port: Array<number>(10_001).fill(3) });
+    const reconnect = async (previous: Response): Promise<Response> => {
+      const messages = await previous.text();
+      expect(messages).toContain("event: refused");
+      const lastId = [...messages.matchAll(/^id: (\d+)$/gm)].at(-1)?.[1] ?? "";
+      return await fetch(url, { headers: { "Last-Event-ID": lastId } });
+    };
+    const resumed = await fetch(url, { headers: { "Last-Event-ID": String(start) } });
+    expect(resumed.status).toBe(others === 0 ? 422 : 200);
+    for (const response of [await reconnect(live), resumed.ok ? await reconnect(resumed) : resumed]) {
+      expect(response.status).toBe(422);
+      expect(await response.json()).toMatchObject({
+        type: "urn:concord:error:CONCORD_ROWS_UNREAD",
+        // Clients of 0.6.0 take a response with an unknown code for that of a proxy, and would connect again.
+        code: "CONCORD_INVALID_ARGUMENT",
+      });
+    }
+  });
+
   test("read a plus sign as a space in a where, and literally in a key", async () => {
     await put("x+1", { name: "a b+c" });
     const query = new URLSearchParams({ where: '{"/name": "a b+c"}' });
