@@ -182,6 +182,8 @@ describe(".properties", () => {
     ["a=1\na=2", { a: "2" }, "more than once"],
     ["a=1\n#---\na=2", { a: "2" }, "", { document: 2 }],
     ['a="x"', { a: '"x"' }, "As in Java, quotes"],
+    ["db:\n  host: h", { db: "", host: "h" }, "", { format: "properties" }],
+    ["a:\nb: 1\n  c: 2", { a: "", b: "1", c: "2" }],
     ["dir=C:\\work", { dir: "C:work" }, "a backslash begins an escape"],
   ])("%j is read as Java reads it", readsAs("a.properties"));
 
@@ -276,6 +278,8 @@ test.each([
   ["a.json", '[{"Key": "a", "Value": "b"}]', "expected names with values.*--format consul"],
   ["a.json", '[{"Key": "a", "Flags": 0}]', '"Value" is missing'],
   ["a.properties", "a=1\nb \\u00e\n", "line 2.*four hex digits"],
+  ["a.properties", "db:\n  host: h\n", "line 2: it is nested.*--format yaml"],
+  ["a.properties", "hosts:\n- a\n", "line 2: it is nested.*--format yaml"],
   ["a.properties", "a=1\n#---\na=2\n", "line 3: a second document.*--document"],
   [".env", "A=1\nB\nC=3\n", "line 2: expected NAME=value"],
   [".env", 'A="x\nB=2\n', "line 1.*no closing quote"],

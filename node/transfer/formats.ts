@@ -72,7 +72,7 @@ export function readFile(bytes: Uint8Array, path: string | undefined, options: R
   const text = decodeText(bytes, `Cannot import ${name}: it`, "CONCORD_INVALID_ARGUMENT");
   if (text.trim() === "") throw inputError(name, "it is empty. Check the command that wrote it");
   if (format === undefined ? isProperties(text, path) : format === "properties")
-    return readProperties(text, name, document);
+    return readProperties(text, name, { document, isDetected: format === undefined });
   const isSyntax = format === "json" || format === "yaml" || format === "env";
   const syntax = isSyntax ? format : isDialect(format) ? "env" : (formatOfName(path ?? "") ?? formatOfText(text));
   if (document !== undefined && syntax !== "yaml") throw noDocuments();

@@ -9,10 +9,23 @@ const SEPARATOR = /^[#!]---[ \t\f]*$/;
 const KEPT_BY_JAVA = /^(["']).*\1$|[ \t]#|[^\\][ \t]$/;
 const PATH_WITH_SINGLE_BACKSLASH = /^[A-Za-z]\\?:\\[^\\]|(?<!\\)(?:\\\\)*\\(?![tnrfu])[\p{L}\p{N}.]/u;
 
-/** @param document - the number of one of the documents that `#---` separates; default: the whole file */
-export function readProperties(text: string, name: string, document?: number): Input {
+/**
+ * @param options.document - the number of one of the documents that `#---` separates; default: the whole file
+ * @param options.isDetected - only the file's name says that it has this format
+ */
+export function readProperties(
+  text: string,
+  name: string,
+  { document, isDetected }: { readonly document: number | undefined; readonly isDetected: boolean },
+): Input {
   const locate = (line: number): string => `${name}, line ${line}`;
   const documents = documentsOf(nodesOf(text, name));
+  const nested = isDetected ? documents.flat().find((each, at, all) => isNestedIn(all[at - 1], each)) : undefined;
+  if (nested !== undefined)
+    throw inputError(
+      locate(nested.startingLineNumber),
+      "it is nested as in YAML, which Java ignores. Pass --format yaml, or --format properties",
+    );
   const keys = documents.flatMap((each) => [...new Set(each.map(({ key }) => key))]);
   const isWhole = document === undefined && new Set(keys).size === keys.length;
   const properties = isWhole
@@ -35,6 +48,11 @@ export function readProperties(text: string, name: string, document?: number): I
       (keys) => `As in Java, a backslash begins an escape in the value of ${keys}. To keep one, write two`,
     ),
   ]);
+}
+
+function isNestedIn(parent: PropertyNode | undefined, { key, leadingWhitespace }: PropertyNode): boolean {
+  if (parent?.separatorChar !== ":" || parent.value !== "") return false;
+  return key === "-" || leadingWhitespace.length > parent.leadingWhitespace.length;
 }
 
 function nodesOf(text: string, name: string): PropertiesNode[] {
