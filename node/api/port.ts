@@ -6,7 +6,7 @@ import { tlsFailure } from "../../common/certificates/tls-failure.ts";
 import type { ListenAddress } from "../config/values.ts";
 import type { Logger } from "../../common/observability/log.ts";
 import type { TlsSource } from "../security/tls.ts";
-import { bindHost } from "../transport/tcp/address.ts";
+import { bindFailure, bindHost } from "../transport/tcp/address.ts";
 import { cameThroughFile, connectionInfo, inspectConnection } from "./connection.ts";
 import { connectionStateOf, OpenConnections } from "./open-connections.ts";
 import { RejectionLog, rejectConnection } from "./rejected-connections.ts";
@@ -96,7 +96,9 @@ export class Port {
     if (path !== undefined) await removeStaleSocket(path);
     await new Promise<void>((resolve, reject) => {
       const fail = (cause: Error): void => {
-        reject(listenError(`Cannot listen on ${path ?? `${address.host}:${address.port}`}: ${cause.message}`, cause));
+        reject(
+          listenError(`Cannot listen on ${path ?? `${address.host}:${address.port}`}: ${bindFailure(cause)}`, cause),
+        );
       };
       this.#server.once("error", fail);
       this.#server.listen(path === undefined ? { host: bindHost(address.host), port: address.port } : { path }, () => {

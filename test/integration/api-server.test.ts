@@ -9,6 +9,7 @@ import { createCa, issueCertificate, type KeyPair } from "../../common/certifica
 import { CHANNELS } from "../../node/observability/channels.ts";
 import { roleUri, memberUri } from "../../node/security/identity.ts";
 import type { TlsFiles, TlsSource } from "../../node/security/tls.ts";
+import { freePort } from "../support/free-port.ts";
 import { LocalNode } from "../support/local-node.ts";
 import { etcdClient, startTestServer, rawExchange, type TestServer } from "../support/test-server.ts";
 import { RestKv } from "../support/rest-kv.ts";
@@ -256,6 +257,12 @@ describe("without TLS", () => {
       code: "CONCORD_CONFIGURATION_INVALID",
       message: expect.stringContaining(`Cannot listen on 127.0.0.1:${first.port}`),
     });
+  });
+
+  test("the error explains that a URL with 0.0.0.0 takes the port of an IPv6 URL", async () => {
+    const port = await freePort();
+    const listenClientUrls = [`http://0.0.0.0:${port}`, `http://[::1]:${port}`];
+    await expect(startTestServer({ listenClientUrls })).rejects.toThrow("0.0.0.0 also listens on IPv6, so remove");
   });
 
   test("closing completes requests in flight and ends open streams", async () => {

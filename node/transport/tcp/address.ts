@@ -1,3 +1,4 @@
+import { isIPv6 } from "node:net";
 import { ConcordError } from "../../../common/errors.ts";
 
 /** Used when a peer URL has no port. */
@@ -55,4 +56,10 @@ export function formatPeerUrl(address: PeerAddress): string {
 export function bindHost(host: string): string | undefined {
   if (host === "0.0.0.0" || host === "::") return undefined;
   return host === "localhost" ? "127.0.0.1" : host;
+}
+
+/** Describes why an address could not be bound. A conflict in IPv6 may be with another URL of the same member. */
+export function bindFailure({ message, code, address }: Error & { code?: string; address?: string }): string {
+  if (code !== "EADDRINUSE" || !isIPv6(address ?? "")) return message;
+  return `${message}. A URL with 0.0.0.0 also listens on IPv6, so remove any other URL with its port, or choose a free port`;
 }

@@ -6,7 +6,7 @@ import { listenError } from "../../../common/listen-error.ts";
 import { certificateFault, tlsFailure } from "../../../common/certificates/tls-failure.ts";
 import type { TransportLogger } from "../logger.ts";
 import { acceptedSocket } from "./accepted-socket.ts";
-import { bindHost, formatPeerUrl, parsePeerUrl, type PeerAddress } from "./address.ts";
+import { bindFailure, bindHost, formatPeerUrl, parsePeerUrl, type PeerAddress } from "./address.ts";
 import { Connection } from "./connection.ts";
 import { isSecret, type PeerCredentials, type PeerSecret, type PeerTrust } from "../credentials.ts";
 import { PEER_PROTOCOL } from "./dial.ts";
@@ -96,7 +96,7 @@ export class Listener {
   listen(done: (error: Error | undefined) => void): void {
     const { host, port, path } = this.#address;
     const onError = (cause: Error): void => {
-      const message = `Cannot listen for peers on "${formatPeerUrl(this.#address)}": ${cause.message}`;
+      const message = `Cannot listen for peers on "${formatPeerUrl(this.#address)}": ${bindFailure(cause)}`;
       done(listenError(message, cause));
     };
     const bind = (): void => {
