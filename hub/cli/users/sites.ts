@@ -1,7 +1,8 @@
 import type { Command } from "commander";
 import { creating } from "../../../node/cli/access.ts";
 import type { CommandIo } from "../../../node/cli/context.ts";
-import { print } from "../../../node/cli/output.ts";
+import { print, table } from "../../../node/cli/output.ts";
+import type { AccessClient } from "../../../node/client/access-client.ts";
 import type { UserInfo } from "../../../node/contract/access.ts";
 import { usageError } from "../../../common/errors.ts";
 import { personKey } from "../../api/access/caller.ts";
@@ -11,6 +12,16 @@ import { atStore, prefixOption, requireUnused, storeCommand, type StoreFlags, te
 /** Each site has a role of its own, which also tells a site from any other user. */
 const roleOf = (name: string): string => `${name}:site`;
 const isSite = ({ name, roles }: UserInfo): boolean => roles.includes(roleOf(name));
+
+/** Returns each site with the key prefixes that its role grants, such as `hub/person/web:`. */
+async function sitesOf(access: AccessClient): Promise<(UserInfo & { readonly prefixes: string[] })[]> {
+  const sites = [];
+  for (const user of (await access.users()).filter(isSite)) {
+    const { permissions } = await access.role(roleOf(user.name));
+    sites.push({ ...user, prefixes: permissions.flatMap(({ keyText }) => keyText ?? []) });
+  }
+  return sites;
+}
 
 const overlaps = (one: string, other: string): boolean => one.startsWith(other) || other.startsWith(one);
 const VISITORS = "web:";
@@ -29,14 +40,13 @@ export function registerSites(hub: Command, io: CommandIo): void {
         if (!people.startsWith(tenant))
           throw usageError(`The site belongs to a tenant. Begin --people with "${tenant}"`);
         const keyText = flags.prefix + personKey(people);
-        for (const other of flags.people === undefined ? (await access.users()).filter(isSite) : []) {
-          const { permissions } = await access.role(roleOf(other.name));
-          if (permissions.some(({ keyText: taken }) => taken !== undefined && overlaps(keyText, taken)))
-            throw usageError(
-              `The site ${other.name} also has names that begin with "${people}", so its visitors could read the chats ` +
-                `of this one. Pass --people ${name}: for separate visitors, or --people ${people} to share them`,
-            );
-        }
+        const others = flags.people === undefined ? await sitesOf(access) : [];
+        const other = others.find(({ prefixes }) => prefixes.some((taken) => overlaps(keyText, taken)));
+        if (other !== undefined)
+          throw usageError(
+            `The site ${other.name} also has names that begin with "${people}", so its visitors could read the chats ` +
+              `of this one. Pass --people ${name}: for separate visitors, or --people ${people} to share them`,
+          );
         await access.putRole(roleOf(name), { permissions: [{ verbs: ["read", "write"], keyText, prefix: true }] });
         const user = { roles: [roleOf(name)], password: null };
         await creating(access.putUser(name, user, { ifEpoch: 0 }), "CONCORD_USER_EXISTS");
@@ -56,7 +66,7 @@ export function registerSites(hub: Command, io: CommandIo): void {
     }),
   );
   storeCommand(site, "list", "list the sites").action(async (flags: StoreFlags) => {
-    const sites = (await atStore(flags, (access) => access.users())).filter(isSite);
-    print(io, flags.output, { sites }, () => sites.map(({ name }) => `${name}\n`).join(""));
+    const sites = await atStore(flags, sitesOf);
+    print(io, flags.output, { sites }, () => table(sites.map(({ name, prefixes }) => [name, prefixes.join(" ")])));
   });
 }

@@ -27,11 +27,14 @@ test("a site's token creates its visitors' tokens, and can neither erase them no
   expect((await site("add blog")).err).toContain("Pass --people blog: for separate visitors");
   for (const people of ["blog:", "web:"]) {
     expect((await site(`add blog --people=${people}`)).status).toBe(0);
+    expect((await site("list")).out).toBe(`blog  hub/person/${people}\nshop  hub/person/web:\n`);
     await site("remove blog");
   }
   expect((await site("add all --people=")).err).toContain("Expected a non-empty value");
   expect((await site("remove root")).err).toContain("is not a site");
-  expect((await site("list")).out).toBe("shop\n");
+  expect(JSON.parse((await site("list --output=json")).out)).toMatchObject({
+    sites: [{ name: "shop", prefixes: ["hub/person/web:"] }],
+  });
   await site("remove shop");
   expect((await site("list")).out).toBe("");
 });
