@@ -34,6 +34,8 @@ export function addInlineRules(parser: MarkdownIt): void {
       const end = start + run.length;
       const before = /.$/u.exec(this.src.slice(Math.max(0, start - 2), start))?.[0] ?? " ";
       const [after = " "] = this.src.slice(end, Math.min(end + 2, this.posMax));
+      // Between digits a marker is an operator. As emphasis, `2*3*4` would be shown as the number 234.
+      if (/^\p{Nd}{2}$/u.test(before + after)) return { ...run, can_open: false, can_close: false };
       if (!canSplitWord || !CJK.test(before + after)) return run;
       return { ...run, can_open: after.trim() !== "", can_close: before.trim() !== "" };
     }
