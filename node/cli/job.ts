@@ -6,11 +6,28 @@ import { setTimeout as delay } from "node:timers/promises";
 const GRACE_PERIOD_MS = 5_000;
 const POLL_MS = 50;
 /**
- * Reads the command's process ID and a second line. If the input ends earlier, as it does when this process is killed,
- * it kills the command and its process group. On Linux, the marker `$0` finds a command whose ID was not written yet.
+ * Defines a shell function that lists the job's processes, as `#listedInProc` and `#listedByPs` do. `$0` is the marker.
+ * On Linux, `$1` is the session of the terminal, if there is one.
  */
-const GUARD_SCRIPT = `read -r leader && read -r _ && exit
-for pid in \${leader:-$(grep -lsF -- "$0" /proc/[0-9]*/environ | cut -d/ -f3)}; do kill -s KILL -- "-$pid" "$pid"; done`;
+const LIST_SCRIPT =
+  process.platform === "linux"
+    ? `session=$1
+list() {
+  for pid in $(grep -lsE "[)] [^Z] [0-9]+ [0-9]+ \${session:-$leader} [^)]*$" /proc/[0-9]*/stat | cut -d/ -f3); do
+    if [ -z "$session" ] || grep -qsF -- "$0" "/proc/$pid/environ"; then echo "$pid"; fi
+  done
+}`
+    : `terminal=$(ps -o tty= -p $PPID)
+list() { ps eww -t $terminal -o pid=,command= | grep -F -- "$0" | awk '{ print $1 }'; }`;
+/**
+ * Reads the command's process ID and a second line. If the input ends earlier, as it does when this process is killed,
+ * it kills the command and its process group. On Linux, the marker finds a command whose ID was not written yet. It then
+ * kills the job's other processes until none is left, because each may just have started another.
+ */
+const GUARD_SCRIPT = `${LIST_SCRIPT}
+read -r leader && read -r _ && exit
+for pid in \${leader:-$(grep -lsF -- "$0" /proc/[0-9]*/environ | cut -d/ -f3)}; do kill -s KILL -- "-$pid" "$pid"; done
+while [ "$(for pid in $(list); do kill -s KILL "$pid" && echo killed; done)" ]; do sleep 0.05; done`;
 
 /**
  * A command with all processes that it starts, except those that begin a session of their own, as daemons do.
@@ -29,7 +46,8 @@ export class Job implements Disposable {
   constructor([file = "", ...parameters]: readonly string[], env: NodeJS.ProcessEnv, marker: string) {
     this.#marker = `${marker}=${env[marker]}`;
     // The guard starts first, so that the command never runs without it.
-    const argv = ["-c", GUARD_SCRIPT, this.#marker];
+    const session = this.#hasTerminal && process.platform === "linux" ? statOf("self").session : "";
+    const argv = ["-c", GUARD_SCRIPT, this.#marker, String(session)];
     this.#guard = spawn("/bin/sh", argv, { stdio: ["pipe", "ignore", "ignore"], detached: true });
     this.#guard.unref();
     // The job can run without its guard, as in an image without a shell.

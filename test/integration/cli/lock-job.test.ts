@@ -13,6 +13,9 @@ const HAS_SCRIPT = process.platform === "linux" && spawnSync("script", ["--versi
 const ORPHAN = `(sh -c 'echo $$ >pid; exec sleep 600' &); sleep 600`;
 const STUBBORN = `sh -c 'trap "" TERM; echo $$ >pid; exec sleep 600'; echo next line`;
 
+const isRunning = (pid: number): boolean =>
+  /^[^Z]/.test(spawnSync("ps", ["-o", "stat=", "-p", `${pid}`]).stdout.toString());
+
 /** Resolves when the script has written the ID of a process to the file `pid`. */
 async function launch(script: string, inTerminal: boolean) {
   const store = await storeForTest({ memory: true, listenClientUrls: ["http://127.0.0.1:0"] });
@@ -26,7 +29,7 @@ async function launch(script: string, inTerminal: boolean) {
   const read = (name: string): string => (existsSync(join(cwd, name)) ? readFileSync(join(cwd, name), "utf8") : "");
   await expect.poll(() => read("pid")).toMatch(/\n/);
   const pid = Number(read("pid"));
-  const isWorking = (): boolean => /^[^Z]/.test(spawnSync("ps", ["-o", "stat=", "-p", `${pid}`]).stdout.toString());
+  const isWorking = (): boolean => isRunning(pid);
   onTestFinished(() => {
     if (isWorking()) process.kill(pid, "SIGKILL");
   });
@@ -56,6 +59,20 @@ describe.each(HAS_SCRIPT ? [false, true] : [false])("in a terminal: %s", (inTerm
     const script = `trap "" HUP; echo $$ >pid; kill -s KILL $PPID; while :; do sleep 0.05; done`;
     const { isWorking } = await launch(script, inTerminal);
     await expect.poll(isWorking).toBe(false);
+  });
+
+  // The workers ignore SIGHUP, which the terminal sends here only because `concord` leads its session.
+  test.runIf(process.platform === "linux").each([
+    ["an orphaned worker", `(sh -c 'echo $$ >pid; exec sleep 600' &)`],
+    ["a worker with its own process group", `timeout 600 sh -c 'trap "" HUP; echo $$ >pid; exec sleep 600' &`],
+  ])("a killed `concord` takes %s with it, but not a daemon", async (_name, worker) => {
+    const daemon = `setsid sh -c 'echo $$ >daemon; exec sleep 600' >/dev/null 2>&1 &`;
+    const script = `trap "" HUP; echo $PPID >concord; ${daemon}\nuntil [ -s daemon ]; do sleep 0.05; done; ${worker}\nsleep 600`;
+    const { read, isWorking } = await start(script, inTerminal);
+    onTestFinished(() => void spawnSync("kill", [read("daemon").trim()]));
+    process.kill(Number(read("concord")), "SIGKILL");
+    await expect.poll(isWorking).toBe(false);
+    expect(isRunning(Number(read("daemon")))).toBe(true);
   });
 });
 
