@@ -111,3 +111,29 @@ test("a voter that the cluster cannot spare keeps its ID, and does not vote unti
   expect(cluster.member("3").texts).toEqual(["a", "b"]);
   expect(grantsVote(cluster, "3")).toBe(true);
 });
+
+test("without the leader, no member can tell a lost acknowledgement from an entry that never arrived", () => {
+  const withoutLeader = (hasAcknowledged: boolean): Cluster => {
+    const cluster = new Cluster(IDS);
+    cluster.elect("1");
+    run(cluster, 2);
+    const image = structuredClone(cluster.member("3").disk);
+    cluster.isolated.add("2");
+    if (!hasAcknowledged) cluster.isolated.add("3");
+    cluster.propose("1", "a");
+    cluster.settle();
+    expect(cluster.member("1").texts).toEqual(hasAcknowledged ? ["a"] : []);
+    cluster.isolated.clear();
+    cluster.isolated.add("1");
+    if (hasAcknowledged) restore(cluster, "3", image);
+    else cluster.member("3").restart();
+    return cluster;
+  };
+  const [reverted, restarted] = [withoutLeader(true), withoutLeader(false)];
+  for (const id of ["2", "3"]) expect(reverted.member(id).disk).toEqual(restarted.member(id).disk);
+  // Two of three members must be able to elect a leader after a restart, so they also do after a rollback.
+  for (const cluster of [reverted, restarted]) {
+    run(cluster, 2 * ELECTION_TIMEOUT, ["2"]);
+    expect(cluster.status("2").role).toBe("leader");
+  }
+});
