@@ -23,11 +23,6 @@ export function registerTenant(program: Command, io: CommandIo): void {
         const added = await creating(access.putTenant(name, request, { ifEpoch: 0 }), "CONCORD_TENANT_EXISTS");
         print(io, options.output, added, () => `OK, added the tenant ${name} and the role ${name}\n`);
         if (!prefix.endsWith("/")) io.stderr(prefixWarning(name, prefix));
-        if (request.limits.bytes !== undefined && request.limits.historyBytes === undefined)
-          io.stderr(
-            "Warning: --bytes does not count old versions, so overwrites can still fill the store. " +
-              `Limit them with: concord tenant limit ${name} --history-bytes <size>\n`,
-          );
       });
     });
 

@@ -47,7 +47,9 @@ function historyMessage(
   history: Parameters<typeof historyExcess>[0],
   info: NodeInfo,
 ): string | undefined {
-  const excess = info.keepsUntilFull === true ? undefined : historyExcess(history, info);
+  // History that is compacted early does not compete for free space.
+  const space = info.reclaimableBytes > 0 ? { ...info, quotaBytes: Infinity } : info;
+  const excess = info.keepsUntilFull === true ? undefined : historyExcess(history, space);
   if (excess === undefined) return undefined;
   const cause =
     excess === "limit"

@@ -55,9 +55,9 @@ async function flood(store: Awaited<ReturnType<typeof connect>>, valueBytes: num
 }
 
 describe("the history of a tenant", () => {
-  test("cannot fill the store, even if its limit is above the quota", async () => {
+  test.each([0, 64 * MIB])("cannot fill the store, even with the limit %i", async (historyBytes) => {
     const { admin, storeOf, historyAt, compact } = await started(["a"], 2 * MIB, KEEP_ALL);
-    await admin.access.putTenant("shop", { prefix: "shop/", limits: { historyBytes: 64 * MIB } });
+    await admin.access.putTenant("shop", { prefix: "shop/", limits: { historyBytes } });
     const [shop, blog] = [await storeOf("shop"), await storeOf("blog")];
     // One round of these puts is larger than the last tenth of the quota.
     expect(await flood(shop, 24 * KIB)).toMatchObject(FULL);
@@ -71,9 +71,20 @@ describe("the history of a tenant", () => {
     await shop.put("shop/k", "");
   });
 
-  test("can use the whole quota if it has no limit, and the retention is strict", async () => {
-    const { storeOf } = await started(["a"], 2 * MIB, KEEP_ALL);
-    expect(await flood(await storeOf("shop"), 24 * KIB)).toMatchObject({ code: "CONCORD_NO_SPACE" });
+  test("stops no write if it is compacted early, as by default, and is not blamed for another quota in a full store", async () => {
+    const { admin, storeOf, historyAt } = await started(
+      ["a"],
+      2 * MIB,
+      "--auto-compaction-retention=1h",
+      "--auto-compaction-when-full",
+    );
+    await admin.access.putTenant("shop", { prefix: "shop/", limits: { keys: 1 } });
+    const [shop, blog] = [await storeOf("shop"), await storeOf("blog")];
+    for (let count = 0; count < 120 || (await historyAt())! < 1.85 * MIB; count += 1) {
+      await shop.put("shop/k", randomBytes(24 * KIB));
+      await blog.put("blog/k", "");
+    }
+    await expect(shop.put("shop/other", "")).rejects.toThrow("uses 1 of its 1 keys");
   });
 
   test("stops puts at its limit, but neither deletes nor the retry of an applied write", async () => {

@@ -103,9 +103,7 @@ test("a prefix without a slash is accepted with a warning", async () => {
     err: expect.stringContaining('"search/"') as string,
   });
   await concord("tenant delete search");
-  expect((await run("tenant add logs logs/ --bytes 1MiB")).err).toContain("--history-bytes");
-  await run("tenant delete logs");
-  expect(await run("tenant add search search/")).toMatchObject({ status: 0, err: "" });
+  expect(await run("tenant add search search/ --bytes 1MiB")).toMatchObject({ status: 0, err: "" });
   await concord("tenant delete search");
 });
 
