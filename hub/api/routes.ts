@@ -1,5 +1,6 @@
 import { Type } from "typebox";
 import { ConcordError } from "../../common/errors.ts";
+import { TOKEN_REVOCATIONS } from "../cluster/features.ts";
 import { PersonToken, TokenRequest } from "../history/model/access-schema.ts";
 import type { ErasureReport } from "../history/model/backend.ts";
 import { requireErased } from "../history/model/erasure-result.ts";
@@ -310,6 +311,20 @@ export const ROUTES: readonly Route[] = [
     handle({ access, admission, names, body }) {
       return access.createToken(admission, checkedName("person", names.person), checked("body", TokenRequest, body));
     },
+  }),
+  route({
+    id: "revokeTokens",
+    permission: "write",
+    priority: "write",
+    nameUse: "token",
+    startsHistory: true,
+    personDenial: "A person's token cannot revoke tokens. Use a user's token",
+    summary: "Revokes all tokens that the person has now, including those of an OpenID provider",
+    handle: ({ engine, access, admission, names }) =>
+      access.audited(admission, async () => {
+        engine.hubs.require(TOKEN_REVOCATIONS);
+        await engine.revocations.revokeTokens(checkedName("person", names.person));
+      }),
   }),
   ...IDENTITY_ROUTES,
   route({

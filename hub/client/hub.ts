@@ -135,6 +135,11 @@ export class Hub extends DeliveryMethods {
     return this.#call(routes.createToken, { person }, request, "read");
   }
 
+  /** Revokes all tokens that this person has now. Tokens that are created afterwards work. */
+  revokeTokens(person: string): Promise<void> {
+    return this.#call(routes.revokeTokens, { person }, undefined, "repeatable");
+  }
+
   /**
    * Changes a person's name, attributes or opt-out, or who handles them.
    * A turn that hands its person over can still reply.

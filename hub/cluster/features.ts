@@ -43,3 +43,6 @@ export const TENANTS: Feature = { since: "0.7.0", subject: "A tenant, or a list 
 
 /** A hub of 0.6.0 would report the packed files as missing, and so could not restore the backup. */
 export const PACKED_BACKUPS: Feature = { since: "0.7.0", subject: "A backup with packed files" };
+
+/** A hub of 0.6.0 would still accept the tokens. */
+export const TOKEN_REVOCATIONS: Feature = { since: "0.7.0", subject: "A revocation of a person's tokens" };

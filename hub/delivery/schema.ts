@@ -146,6 +146,7 @@ export const EndpointRequest = Type.Object(
     ),
     conversations: optional(
       Type.Array(name("A conversation."), {
+        minItems: 1,
         description: "Only these conversations. That of a channel has its account's name. The default is all.",
       }),
     ),

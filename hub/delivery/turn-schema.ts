@@ -87,6 +87,7 @@ export const NextRequest = Type.Object(
     ),
     conversations: optional(
       Type.Array(text("A conversation."), {
+        minItems: 1,
         description: "Fails the request unless the endpoint has exactly these `conversations`.",
       }),
     ),

@@ -14,7 +14,7 @@ const LIMITED = { limited: true };
 export const TTL_SECONDS = 3600;
 const PROVIDER_CLOCK_TOLERANCE_SECONDS = 5;
 
-/** Rejects if the token's person has been erased since it was issued. */
+/** Rejects if the token's person has been erased since it was issued, or their tokens have been revoked. */
 type ErasureCheck = (isExact: boolean) => Promise<void>;
 
 /** Issues and verifies the JWTs of people. */
@@ -37,12 +37,15 @@ export class PersonTokens {
   ): Promise<PersonToken & { id: string }> {
     const id = randomBytes(6).toString("hex");
     const exp = Math.ceil(Date.now() / 1000) + ttlSeconds;
-    // The token records the last erasure instead of an issue time, so that revocation does not depend on clocks.
-    const erased = await this.#revocations.lastErasureOf(person)(true);
+    // The token records the last erasure and revocation instead of an issue time, so that neither depends on clocks.
+    const [erased, revoked] = await Promise.all([
+      this.#revocations.lastErasureOf(person)(true),
+      this.#revocations.lastRevocationOf(person)(true),
+    ]);
     // The holder is recorded only if the person has aliases. Otherwise a later owner of the name looks the same.
     const known = await this.#revocations.holderOf(person);
     const holder = known?.[1] === undefined ? undefined : known;
-    const claims = { iss: OWN_ISSUER, sub: person, verbs, conversations, exp, jti: id, erased, holder };
+    const claims = { iss: OWN_ISSUER, sub: person, verbs, conversations, exp, jti: id, erased, revoked, holder };
     const token = await new SignJWT(claims).setProtectedHeader({ alg: "HS256" }).sign(this.#key);
     return { id, token, expiresAt: new Date(1000 * exp).toISOString() };
   }
@@ -54,7 +57,7 @@ export class PersonTokens {
     try {
       if (iss === OWN_ISSUER) {
         const { payload } = await jwtVerify(token, this.#key, { algorithms: ["HS256"], crit: LIMITED, requiredClaims });
-        return await this.#checked(callerOf(payload, payload.jti), payload, payload["erased"]);
+        return await this.#checked(callerOf(payload, payload.jti), payload, payload["erased"], payload["revoked"] ?? 0);
       }
       const provider = this.#issuers.find(iss);
       // The same provider may also issue access tokens for applications. Those have another audience.
@@ -67,7 +70,6 @@ export class PersonTokens {
       return await this.#checked(
         callerOf({ ...payload, sub, verbs: verbsIn(payload, provider) } as JWTPayload),
         payload,
-        undefined,
       );
     } catch (error) {
       if (ConcordError.is(error)) throw error;
@@ -99,29 +101,48 @@ export class PersonTokens {
     return { started: following.started, [Symbol.asyncIterator]: () => ({ next, return: end }) };
   }
 
-  /** @param knownErasure - the last erasure that the hub knew when it issued the token */
-  async #checked(caller: Caller, { iat, exp = 0, holder }: JWTPayload, knownErasure: unknown): Promise<Caller> {
+  /**
+   * @param knownErasure - the last erasure that the hub knew when it issued the token
+   * @param knownRevocation - the same for the last revocation of the person's tokens
+   */
+  async #checked(
+    caller: Caller,
+    { iat, exp = 0, holder }: JWTPayload,
+    knownErasure?: unknown,
+    knownRevocation?: unknown,
+  ): Promise<Caller> {
     const { person = "" } = caller;
-    const lastErasure = this.#revocations.lastErasureOf(person);
+    const endings = [
+      [this.#revocations.lastErasureOf(person), knownErasure],
+      [this.#revocations.lastRevocationOf(person), knownRevocation],
+    ] as const;
     // A provider's token without `iat` is assumed to have had the longest lifetime that the hub issues.
     const issuedMs = iat === undefined ? Math.min(Date.now(), 1000 * (exp - TTL_SECONDS_MAX)) : 1000 * iat;
-    const isRevokedBy = (erasedMs: number): boolean =>
-      erasedMs > 0 && (knownErasure === undefined ? issuedMs <= erasedMs : knownErasure !== erasedMs);
+    const isRevokedBy = (timeMs: number, known: unknown): boolean =>
+      timeMs > 0 && (known === undefined ? issuedMs <= timeMs : known !== timeMs);
     const check: ErasureCheck = async (isExact) => {
-      if ((isExact || isRevokedBy(await lastErasure(false))) && isRevokedBy(await lastErasure(true))) throw revoked();
+      for (const [last, known] of endings)
+        if ((isExact || isRevokedBy(await last(false), known)) && isRevokedBy(await last(true), known))
+          throw revokedError();
       // Retention does not revoke tokens, but a later history under this name may belong to the number's next owner.
       if (knownErasure === undefined || !Array.isArray(holder)) return;
-      if ((await this.#revocations.holderOf(person))?.some((hash) => holder.includes(hash)) === false) throw revoked();
+      if ((await this.#revocations.holderOf(person))?.some((hash) => holder.includes(hash)) === false)
+        throw revokedError();
     };
     await check(false);
-    if (knownErasure === undefined && (await this.#revocations.mayHaveChangedOwner(person, issuedMs))) throw revoked();
+    if (knownErasure === undefined && (await this.#revocations.mayHaveChangedOwner(person, issuedMs)))
+      throw revokedError();
+    if (knownRevocation === undefined && (await this.#revocations.mayHaveBeenRevoked(issuedMs))) throw revokedError();
     this.#checks.set(caller, check);
     return caller;
   }
 }
 
-const revoked = (): ConcordError =>
-  new ConcordError("CONCORD_TOKEN_INVALID", "The person's token is from before an erasure. Request a new one");
+const revokedError = (): ConcordError =>
+  new ConcordError(
+    "CONCORD_TOKEN_INVALID",
+    "The person's token is from before an erasure or a revocation. Request a new one",
+  );
 
 function unverifiedClaims(token: string): JWTPayload {
   if (!token.startsWith("eyJ")) return {};

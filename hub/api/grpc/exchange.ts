@@ -144,8 +144,8 @@ class GrpcExchange implements CommonExchange {
         throw tooLarge(`The file is larger than ${bytesMax / 2 ** 20} MiB. Split it`);
       yield data;
     }
-    if (bytes !== (expected ?? bytes))
-      throw invalidArgument(`The upload has ${bytes} bytes, not ${expected}. Send it again`);
+    if (expected === undefined) await this.#stream.confirmEnd();
+    else if (bytes !== expected) throw invalidArgument(`The upload has ${bytes} bytes, not ${expected}. Send it again`);
   }
 
   send(body: string | Uint8Array, type: string): void {

@@ -36,6 +36,15 @@ const ONLY_IN_GRPC = [
   ],
   ...["UploadRequest.bytes", "UploadRequest.data", "FileChunk.data"],
 ];
+/** The optional lists of strings in requests for which it is harmless that an empty list gets the default. */
+const EMPTY_IS_ABSENT = [
+  // The default is none.
+  ...["AppendRequest.copyTo", "NewMessage.copyTo", "ShownParts.tools", "ContextRequest.tools"],
+  // The items are constants of a program, and nobody wants none.
+  ...["CreateTokenRequest.verbs", "TenantIssuer.verbs", "FollowRequest.types", "PutEndpointRequest.types"],
+  // `settings` can have the empty list.
+  ...["PutAccountRequest.optOutWords", "PutAccountRequest.optInWords"],
+];
 
 const routesOf = (method: string) => [...new Set([routeOf(method), routeOf(method, {})])];
 const variantsOf = (schema: Schema): readonly Schema[] => schema.anyOf?.flatMap(variantsOf) ?? [schema];
@@ -80,6 +89,14 @@ function compare(type: Type, schemas: readonly Schema[], isRequest: boolean, fou
       found.add(place);
       const variants = variantsOf(schema).filter((variant) => variant.type !== "null");
       const [actual, expected] = [typeOf(field), typesFor(variants)];
+      // A repeated field cannot distinguish an empty list from an absent one, which may mean all.
+      if (
+        isRequest &&
+        expected[0] === "repeated string" &&
+        required?.includes(name) !== true &&
+        !EMPTY_IS_ABSENT.includes(place)
+      )
+        return actual === "google.protobuf.ListValue" ? [] : [`${place} must be a google.protobuf.ListValue`];
       if (!expected.includes(actual)) return [`${place} is ${actual}, expected ${expected.join(" or ")}`];
       if (field.map && !isRequest) return [`${place} is a map, which the codec cannot write`];
       if (actual.endsWith("message")) {

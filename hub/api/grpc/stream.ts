@@ -1,4 +1,4 @@
-import { constants, type ServerHttp2Stream } from "node:http2";
+import { constants, type Http2Session, type ServerHttp2Stream } from "node:http2";
 import { Metadata, type ServerInterceptingCallInterface, status } from "@grpc/grpc-js";
 import type { Method, Type } from "protobufjs";
 import { ignore } from "../../../common/concurrency.ts";
@@ -15,6 +15,17 @@ const UNSENT_BYTES_MAX = 64 * 1024;
 const DETAIL_LENGTH_MAX = 700;
 /** The error table follows etcd for these. UNAVAILABLE would invite a retry of a write whose outcome is unknown. */
 export const CODES: Readonly<Record<number, status>> = { 401: status.UNAUTHENTICATED, 504: status.DEADLINE_EXCEEDED };
+
+/** The last ping of each connection. They take turns, because Node.js fails all beyond ten, including keepalives. */
+const PINGS = new WeakMap<Http2Session, Promise<void>>();
+
+/** Resolves when the client has responded to a new ping, or the connection has closed. */
+function roundTrip(session: Http2Session): Promise<void> {
+  const ping = (): Promise<void> => new Promise<void>((resolve) => session.ping(() => resolve())).catch(ignore);
+  const next = PINGS.get(session)?.then(ping) ?? ping();
+  PINGS.set(session, next);
+  return next;
+}
 
 /** The fields of the library's call that are not in its interface. */
 interface LibraryCall {
@@ -111,6 +122,22 @@ export class Stream {
   async read(bytesMax = SMALL_BYTES): Promise<Json | undefined> {
     const message = await this.receive(bytesMax);
     return message && this.decode(message);
+  }
+
+  /**
+   * Rejects if the client has ended its requests only because it has cancelled the call. Node.js 22 sends the end and
+   * then the reset, so the reset arrives before the response to a ping that follows the end.
+   */
+  async confirmEnd(): Promise<void> {
+    const { stream } = this.#call as unknown as LibraryCall;
+    let hasReturned = false;
+    if (stream.session !== undefined)
+      void roundTrip(stream.session).then(() => {
+        hasReturned = true;
+        this.#wake?.();
+      });
+    await this.#until(() => hasReturned || stream.closed);
+    if (stream.closed) throw CANCELLED;
   }
 
   respond(): void {

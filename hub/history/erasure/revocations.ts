@@ -12,8 +12,13 @@ const KEPT_MS = 7 * 86_400_000 + MARGIN_MS;
 const DIGITS = 8;
 /** This entry has the time of the newest revocation that has been dropped. */
 const DROPPED = "dropped";
+/** Starts the entry of a person whose tokens were revoked without an erasure. */
+const TOKENS = "tokens/";
 
-/** Remembers for a week when a name was erased, so that older tokens cannot reach its next owner. */
+/**
+ * Remembers for a week when a name was erased, so that older tokens cannot reach its next owner, and when a person's
+ * tokens were revoked.
+ */
 export class Revocations {
   readonly #store: KeyValueStore;
   readonly #prefix: string;
@@ -37,13 +42,29 @@ export class Revocations {
 
   /** Returns the time for a new revocation. It is later than the previous one, which the hub's own tokens contain. */
   async nextMs(pseudonym: string): Promise<number> {
-    const lastMs = await this.#lastMs(pseudonym.slice(0, DIGITS), true);
-    return Math.max(Date.now(), Math.floor(this.#providerMs + performance.now()), lastMs + 1);
+    return this.#timeAfter(await this.#lastMs(pseudonym.slice(0, DIGITS), true));
+  }
+
+  /** Revokes the tokens that a person has now. */
+  async revokeTokens(name: string): Promise<void> {
+    const key = this.#prefix + TOKENS + this.#entryOf(name);
+    await this.#store.update(key, (row) => String(this.#timeAfter(Number(row?.text() ?? 0))));
+  }
+
+  /** Like `lastErasureOf`, for the last call of `revokeTokens`. */
+  lastRevocationOf(name: string): (isExact: boolean) => Promise<number> {
+    const entry = TOKENS + this.#entryOf(name);
+    return (isExact) => this.#read(entry, isExact);
   }
 
   /** Returns the write that revokes a person's tokens. It belongs in the transaction that deletes the key. */
   put(pseudonym: string, timeMs: number): PutOperation {
     return op.put(this.#prefix + pseudonym.slice(0, DIGITS), String(timeMs));
+  }
+
+  /** Returns whether a token is older than a call of `revokeTokens` whose person is no longer known. */
+  async mayHaveBeenRevoked(issuedMs: number): Promise<boolean> {
+    return issuedMs < (await this.#read(TOKENS + DROPPED, false));
   }
 
   /** Applies a revocation in this process, until the store has it. */
@@ -56,7 +77,7 @@ export class Revocations {
    * it asks the store. Otherwise a copy in memory answers, which is a moment behind.
    */
   lastErasureOf(name: string): (isExact: boolean) => Promise<number> {
-    const entry = this.#keys.pseudonymOf(name).slice(0, DIGITS);
+    const entry = this.#entryOf(name);
     return (isExact) => this.#lastMs(entry, isExact);
   }
 
@@ -79,10 +100,12 @@ export class Revocations {
     const beforeMs = Date.now() - KEPT_MS;
     for (const [entry, timeMs] of this.#unsaved) if (timeMs < beforeMs) this.#unsaved.delete(entry);
     const rows = await this.#store.list({ prefix: this.#prefix });
-    const expired = rows.filter((row) => row.key !== this.#prefix + DROPPED && Number(row.text()) < beforeMs);
-    if (expired.length === 0) return;
-    const newestMs = expired.reduce((ms, row) => Math.max(ms, Number(row.text())), await this.#read(DROPPED, true));
-    await this.#store.put(this.#prefix + DROPPED, String(newestMs));
+    const expired = rows.filter((row) => !row.key.endsWith(DROPPED) && Number(row.text()) < beforeMs);
+    const kinds = Map.groupBy(expired, ({ key }) => (key.startsWith(this.#prefix + TOKENS) ? TOKENS : "") + DROPPED);
+    for (const [entry, dropped] of kinds) {
+      const newestMs = dropped.reduce((ms, row) => Math.max(ms, Number(row.text())), await this.#read(entry, true));
+      await this.#store.put(this.#prefix + entry, String(newestMs));
+    }
     await mapInParallel(expired, ({ key, value }) =>
       this.#store.txn({ if: [when.value(key, value)], then: [op.delete(key)] }),
     );
@@ -90,6 +113,14 @@ export class Revocations {
 
   async close(): Promise<void> {
     (await this.#copy)?.close();
+  }
+
+  #entryOf(name: string): string {
+    return this.#keys.pseudonymOf(name).slice(0, DIGITS);
+  }
+
+  #timeAfter(lastMs: number): number {
+    return Math.max(Date.now(), Math.floor(this.#providerMs + performance.now()), lastMs + 1);
   }
 
   async #lastMs(entry: string, isExact: boolean): Promise<number> {

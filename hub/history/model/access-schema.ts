@@ -5,7 +5,7 @@ import { CLOSED, name, optional, text } from "./schemas/fields.ts";
 
 // The JSON schemas of tokens, and of the notes that only the staff may read.
 
-/** The longest lifetime of a token. A single token cannot be revoked, and `Revocations` keeps an erasure this long. */
+/** The longest lifetime of a token. `Revocations` keeps an erasure or a revocation this long. */
 export const TTL_SECONDS_MAX = 7 * 24 * 3600;
 /** Keeps a token small enough for a header or a URL. */
 const TOKEN_CONVERSATIONS = 20;

@@ -110,6 +110,7 @@ export const me = "GET /v1/me";
 export const updateMe = "PATCH /v1/me";
 export const getPermissions = "GET /v1/me/permissions";
 export const createToken = "POST /v1/people/{person}/tokens";
+export const revokeTokens = "DELETE /v1/people/{person}/tokens";
 export const signIn = "POST /v1/sign-in";
 export const signOut = "POST /v1/sign-out";
 

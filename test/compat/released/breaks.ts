@@ -15,6 +15,8 @@ const CHANGES: readonly RegExp[] = [
   // An import left out earlier versions and the details of conversations.
   /"import","kim".*\.out\.0\.(added is 22, was 20$|notes\.)/,
   /"hub",("person","\w+","kim"|"people","--opted-out").*\.changed is 32, was 20$/,
+  // An empty list in these gRPC fields was taken for an absent one, which retried, granted or kept everything.
+  /^\.concord\.hub\.v1\.(RetryRequest\.ids|RetryCampaignRequest\.reasons|(CreateToken|PutEndpoint)Request\.conversations|UpdateConversationRequest\.members) /,
 ];
 
 /** Returns the missing names or differences that are not deliberate. */

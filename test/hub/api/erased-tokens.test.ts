@@ -1,5 +1,7 @@
 import { SignJWT } from "jose";
 import { expect, onTestFinished, test } from "vitest";
+import { FEATURE_LEVELS } from "../../../hub/cluster/features.ts";
+import { HubCluster } from "../../support/hub/cluster.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
 import { openIdProvider } from "../../support/hub/openid-provider.ts";
 import { skipTime } from "../../support/hub/clock.ts";
@@ -64,6 +66,49 @@ test("a clock that is set back neither saves a provider's token from an erasure 
   skipTime(-3_600_000);
   await hub.engine.erase("ann");
   expect(await statuses([old, next])).toEqual([401, 200]);
+});
+
+test("a revocation ends the tokens and streams of one person, and keeps the history", async () => {
+  const { hub, own, provided, statuses } = await start();
+  await hub.engine.append("ann", [{ text: "before" }]);
+  const bob = await hub.personToken("bob");
+  for (const round of [1, 2]) {
+    const old = [await own(), ...(round === 1 ? [await provided({ iat: seconds() }), await provided({})] : [])];
+    expect(await statuses(old)).toEqual(old.map(() => 200));
+    const stream = await fetch(`${hub.url}${P}/events?token=${old[0]}`);
+    expect((await hub.call(hub.token, `DELETE ${P}/tokens`)).status).toBe(204);
+    await expect.poll(() => statuses(old)).toEqual(old.map(() => 401));
+    await hub.engine.append("ann", [{ text: "afterwards" }]);
+    expect(await stream.text()).toSatisfy(
+      (events: string) => /TOKEN_INVALID/.test(events) && !/afterwards/.test(events),
+    );
+  }
+  expect(await statuses([await provided({ iat: seconds(2000) })])).toEqual([200]);
+  expect((await hub.call(await own(), `GET ${P}/messages`)).json["items"]).toHaveLength(3);
+  expect((await hub.call(bob, "GET /v1/people/bob/messages")).status).toBe(200);
+  // A sync from a channel drops what is older than an erasure, so a revocation must not count as one.
+  expect(await hub.engine.revocations.lastErasureOf("ann")(true)).toBe(0);
+});
+
+test("a provider's token that outlives the record of its revocation stays revoked", async () => {
+  const { hub, provided, statuses } = await start();
+  await hub.engine.append("ann", [{ text: "I am Ann" }]);
+  const exp = seconds(30 * DAY_MS);
+  const [old, next] = [await provided({ iat: seconds(2000), exp }), await provided({ iat: seconds(120_000), exp })];
+  skipTime(60_000);
+  await hub.call(hub.token, `DELETE ${P}/tokens`);
+  skipTime(8 * DAY_MS);
+  await hub.engine.revocations.dropExpired();
+  await expect.poll(() => hub.engine.revocations.lastRevocationOf("ann")(false)).toBe(0);
+  expect(await statuses([old, next])).toEqual([401, 200]);
+});
+
+test("a revocation fails while a hub of 0.6.0 would ignore it", async () => {
+  const cluster = await HubCluster.open();
+  const older = { version: "0.6.0", reads: 3, features: FEATURE_LEVELS["0.6.0"], state: "starting" };
+  await cluster.store.put("hub/data/cluster/hubs/older", JSON.stringify(older));
+  const hub = await cluster.join();
+  expect((await hub.call(`DELETE ${P}/tokens`)).code).toBe("CONCORD_MEMBERS_TOO_OLD");
 });
 
 test("a token outlasts the retention, but does not read the next holder of a number", async () => {

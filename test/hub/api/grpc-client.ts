@@ -25,6 +25,13 @@ export const struct = (json: object) => ({
   fields: Object.fromEntries(Object.entries(json).map(([key, item]) => [key, value(item)])),
 });
 
+/** Converts each array whose field is a `ListValue`, as protobuf's JSON mapping does. */
+function withLists(method: string, request: Fields): Fields {
+  const { field } = methodOf(method).requestType.type as { field: { name: string; typeName: string }[] };
+  const lists = field.filter(({ name, typeName }) => typeName.endsWith("ListValue") && name in request);
+  return { ...request, ...Object.fromEntries(lists.map(({ name }) => [name, value(request[name])["listValue"]])) };
+}
+
 /** Replaces each `Value` and `Struct` in a response with its JSON. */
 function plain(message: unknown): unknown {
   if (Array.isArray(message)) return message.map(plain);
@@ -56,7 +63,8 @@ export function grpcClient(address: string | undefined, token: string, security?
   function open(name: string, headers: Record<string, string> = {}, path = methodOf(name).path) {
     const { requestSerialize, responseDeserialize } = methodOf(name);
     const metadata = Metadata.fromHttp2Headers({ authorization: `Bearer ${token}`, ...headers });
-    const serialize = (request: Fields | Buffer) => (Buffer.isBuffer(request) ? request : requestSerialize(request));
+    const serialize = (request: Fields | Buffer) =>
+      Buffer.isBuffer(request) ? request : requestSerialize(withLists(name, request));
     const deserialize = (bytes: Buffer) => plain(responseDeserialize(bytes)) as Fields;
     const stream = client.makeBidiStreamRequest(path, serialize, deserialize, metadata);
     const received: Fields = {};

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readdir, readFile } from "node:fs/promises";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
 import { credentials, status } from "@grpc/grpc-js";
@@ -208,6 +209,46 @@ describe("delivery", () => {
   });
 });
 
+describe("an empty list does not mean all", () => {
+  test("Retry and RetryCampaign pass it on", async () => {
+    const { webhooks, campaigns } = hub.delivery;
+    const spies = [vi.spyOn(webhooks, "retry"), vi.spyOn(campaigns, "retry")];
+    onTestFinished(() => spies.forEach((spy) => spy.mockRestore()));
+    await client.ok("PutEndpoint", { name: "none", pull: true });
+    await client.ok("Send", { account: "sandbox", to: "listed", text: "a", campaign: "none" });
+    await client.ok("Retry", { name: "none", ids: [] });
+    await client.ok("RetryCampaign", { name: "none", reasons: [] });
+    await client.ok("DeleteEndpoint", { name: "none" });
+    expect(spies.map(({ mock }) => mock.lastCall?.[1])).toEqual([{ ids: [] }, { reasons: [] }]);
+  });
+
+  test.each([
+    ["CreateToken", { person: "ann" }],
+    ["PutEndpoint", { name: "everything", pull: true }],
+    ["Next", { name: "everything", waitMs: 0 }],
+  ])("%s rejects it as `conversations`", async (method, request) => {
+    const { code, details } = await client.call(method, { ...request, conversations: [] });
+    expect([code, details]).toEqual(["CONCORD_INVALID_ARGUMENT", expect.stringContaining("conversations")]);
+  });
+
+  test("UpdateConversation removes the last member", async () => {
+    const room = { person: "club", name: "room" };
+    expect(await client.ok("UpdateConversation", { ...room, members: ["ann"] })).toMatchObject({ members: ["ann"] });
+    expect(await client.ok("UpdateConversation", { ...room, title: "a", members: [] })).not.toHaveProperty("members");
+  });
+
+  test("a list in the field of 0.6.0 is rejected with the next step", async () => {
+    const { details } = await client.call("Retry", Buffer.from("\x0a\x01a\x12\x01b"));
+    expect(details).toContain("Generate the client");
+  });
+
+  test("an account can have no opt-out words", async () => {
+    await client.ok("PutAccount", { name: "wordless", type: "sandbox", settings: struct({ optOutWords: [] }) });
+    expect(hub.delivery.accounts.require("wordless").optOutWords.size).toBe(0);
+    await client.ok("DeleteAccount", { name: "wordless" });
+  });
+});
+
 describe("files", () => {
   test("Upload, Download, Export and DeleteFile", async () => {
     const [person, content] = ["files", randomBytes(MIB)];
@@ -233,18 +274,36 @@ describe("files", () => {
     const upload = vi.spyOn(hub.engine, "upload");
     onTestFinished(() => upload.mockRestore());
     const { stream } = other.open("Upload", { "x-request-id": how, ...(how === "deadline" && DEADLINE) });
-    // This client ends its stream before it cancels, so only `bytes` shows that the file is incomplete.
-    stream.write({
-      person: "partial",
-      name: "a",
-      ...(how === "cancel" && { bytes: 8 }),
-      data: Buffer.from("half"),
-    });
+    stream.write({ person: "partial", name: "a", data: Buffer.from("half") });
     if (how !== "deadline") await until(() => upload.mock.calls.length > 0);
     if (how === "cancel") stream.cancel();
     if (how === "disconnect") proxy.cut();
     expect(await hub.finished(how)).toHaveProperty("code");
     expect(upload.mock.settledResults.map(({ type }) => type)).not.toContain("fulfilled");
+  });
+
+  test("an upload stores nothing if its client ends it and then cancels, as Node.js 22 does", async () => {
+    const resetOfSecondCall = Buffer.from([0, 0, 4, 3, 0, 0, 0, 0, 3, 0, 0, 0, 8]);
+    const toHub = connect(Number(address.split(":")[1]), LOOPBACK.host);
+    const proxy = createServer((socket) => socket.pipe(toHub).pipe(socket)).listen(LOOPBACK);
+    await once(proxy, "listening");
+    onTestFinished(() => void (toHub.destroy(), proxy.close()));
+    using other = grpcClient(`${LOOPBACK.host}:${(proxy.address() as AddressInfo).port}`, hub.token);
+    await other.ok("Check");
+    const upload = vi.spyOn(hub.engine, "upload");
+    onTestFinished(() => upload.mockRestore());
+    // The reset is as late as it can be: just before the client's response to whatever the hub sends next.
+    toHub.prependOnceListener("data", () => toHub.write(resetOfSecondCall));
+    const { stream } = other.open("Upload", { "x-request-id": "ended" });
+    stream.end({ person: "partial", name: "a", data: Buffer.from("half") });
+    expect(await hub.finished("ended")).toMatchObject({ code: "CONCORD_CANCELLED" });
+    expect(upload.mock.settledResults).toMatchObject([{ type: "rejected" }]);
+  });
+
+  test("many uploads without a size can end at once on one connection", async () => {
+    const request = { person: "many", name: "a", data: Buffer.from("whole") };
+    const files = await Promise.all(Array.from({ length: 15 }, () => client.ok("Upload", request)));
+    expect(files).toMatchObject(files.map(() => ({ bytes: 5 })));
   });
 
   test("a client that stops sending or reading is dropped", async () => {

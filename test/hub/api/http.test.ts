@@ -154,6 +154,7 @@ test("the OpenAPI document is valid, and every route responds as documented", as
   await call("deleteEndpoint");
   await call("deleteAccount");
   await call("createToken");
+  await call("revokeTokens");
   await call("signIn", {}, { json: await hub.agent("described") });
   await call("signOut");
   await call("flush");

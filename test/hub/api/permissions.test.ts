@@ -20,7 +20,17 @@ const REQUIRED: Record<string, string[]> = {
     "listMembers",
     "search",
   ],
-  write: ["append", "update", "upload", "importSalt", "updatePerson", "markRead", "stop", "forwardFile"],
+  write: [
+    "append",
+    "update",
+    "upload",
+    "importSalt",
+    "updatePerson",
+    "markRead",
+    "stop",
+    "forwardFile",
+    "revokeTokens",
+  ],
   manage: ["updateConversation", "regenerate", "chooseVersion"],
   delete: ["delete", "deleteConversation", "deleteFile", "erase"],
   readSome: ["followAll", "sqlAll", "exportMessages"],
@@ -184,10 +194,13 @@ test.each(ROUTES.filter(({ id }) => id !== "verifyHook").map((route) => [route.i
         required === "anyToken" ||
         (required === "usersToken" && !name.includes("'s")) ||
         ((MET_BY[required] ?? [required]).some((each) => has.includes(each)) &&
-          !((["createToken", "updatePerson"].includes(id) || required === "manage") && name.includes("'s")));
+          !(
+            (["createToken", "revokeTokens", "updatePerson"].includes(id) || required === "manage") &&
+            name.includes("'s")
+          ));
       expect([name, await outcome(token)]).toEqual([name, may ? "admitted" : `403 ${DENIED}`]);
-      // An erasure revokes the person's tokens.
-      if (id === "erase" && may) await issueAnnsTokens();
+      // These revoke the person's tokens.
+      if ((id === "erase" || id === "revokeTokens") && may) await issueAnnsTokens();
     }
   },
 );

@@ -34,6 +34,7 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     expect((await buffer((await client.download(person, file.id)).content)).toString()).toBe("plan");
     expect((await buffer(client.export(person))).subarray(0, 2).toString()).toBe("PK");
     expect(await client.createToken(person, { verbs: ["post"] })).toHaveProperty("token");
+    await client.revokeTokens(person);
     expect([await client.pseudonym(person), await client.importSalt(person)]).toEqual([
       expect.any(String),
       expect.any(String),

@@ -61,6 +61,7 @@ const OPEN: Record<string, Request> = {
   importSalt: person,
   pseudonym: person,
   createToken: person,
+  revokeTokens: person,
   append: (a, b) => ({ person: a.group, text: "mine", copyTo: [b.user] }),
   update: (a, b) => ({ ...message(a, a), attach: [{ id: b.file }] }),
   upload: (a) => ({ person: a.person, name: "mine.txt" }),

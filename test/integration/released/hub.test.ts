@@ -193,7 +193,8 @@ describe(`a program written for the hub of ${Release.last().version}`, () => {
   test("every gRPC method and field has the same number and type", () => {
     const recorded = protoNames(release.text("hub/hub.proto"));
     expect(recorded).toContain('.concord.hub.v1.SendRequest.to {"type":"string","id":2}');
-    expect(missing(recorded, protoNames(readFileSync(join(ROOT, "hub/api/hub.proto"), "utf8")))).toEqual([]);
+    const current = protoNames(readFileSync(join(ROOT, "hub/api/hub.proto"), "utf8"));
+    expect(unplanned(missing(recorded, current))).toEqual([]);
   });
 
   test("the gRPC file has the same options, which name the generated packages", () => {
