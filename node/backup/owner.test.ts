@@ -229,6 +229,14 @@ describe("a restored cluster", () => {
     return stoppedMember(dataDir);
   }
 
+  test.each(["https", "http"])("is created for %s peers on a network without their credential", async (scheme) => {
+    const [first, second] = [`${scheme}://10.0.0.1:2380`, `${scheme}://10.0.0.2:2380`];
+    const peers = [`--initial-cluster=n1=${first},n2=${second}`, `--initial-advertise-peer-urls=${first}`];
+    const dataDir = `--data-dir=${join(directory, "n1")}`;
+    const result = await runCommand(["snapshot", "restore", RELEASED, dataDir, "--name=n1", ...peers]);
+    expect(result).toMatchObject({ status: 0 });
+  });
+
   test("replaces the backup that it was restored from, but not those of siblings", async () => {
     const child = await restore(RELEASED, "child", "--initial-cluster-token=child");
     const sibling = await restore(RELEASED, "sibling", "--initial-cluster-token=sibling");

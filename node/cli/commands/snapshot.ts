@@ -416,7 +416,9 @@ async function restore(file: string, flags: RestoreFlags, io: CommandIo): Promis
       "CONCORD_USAGE",
       `--revision-bump is ${revisionBump}, but the maximum is ${REVISION_BUMP_MAX}`,
     );
-  const { name, dataDir, initialMembers, clusterUid } = configurationFrom(flags, io.env);
+  // A restore connects to no peer, so it needs no credential. The member requires one when it starts.
+  const offline = { ...flags, allowPlainPeers: "true" };
+  const { name, dataDir, initialMembers, clusterUid } = configurationFrom(offline, io.env);
   if (initialMembers.length === 0)
     throw new ConcordError("CONCORD_USAGE", "A restored member cannot use --start-mode=wait. Set it to static");
   return restoreMember({
