@@ -1,4 +1,5 @@
 import { ConcordError } from "../node/client/index.ts";
+import type { ConcordClusterStatus } from "./api/v1alpha1/cluster-status.ts";
 import { CONDITION_TYPES } from "./api/v1alpha1/conditions.ts";
 import { type ActionContext, contextFor, type ExecutorParts } from "./execute/context.ts";
 import { execute } from "./execute/executor.ts";
@@ -13,7 +14,8 @@ import type { Observed } from "./plan/observed.ts";
 import { planOperations } from "./plan/operation.ts";
 import { plan, type Plan } from "./plan/plan.ts";
 import { GRACE_MS, isUnsettled } from "./plan/status/health.ts";
-import { isConflict, isNamespaceTerminating, isNotFound } from "./runtime/api-error.ts";
+import { outdatedDefinitionStatus } from "./plan/status/outdated-definition.ts";
+import { isConflict, isNamespaceTerminating, isNotFound, isUnknownField } from "./runtime/api-error.ts";
 import { CHANNELS, traced } from "./runtime/channels.ts";
 import type { ReconcileResult } from "./runtime/controller.ts";
 import { NotLeaderError, StaleObservationError } from "./runtime/errors.ts";
@@ -65,9 +67,12 @@ export class ClusterReconciler {
       );
     const observed = await observer.observe(cluster, signal);
     const next = plan(observed, this.#now());
-    this.#report(observed, next);
+    if (next.actions.filter(isDecisive).length > 1) throw new TypeError("Plan has more than one decisive action");
+    this.#report(observed, next.status);
     const context = contextFor(this.#parts, observed.cluster, signal);
     try {
+      // The status is written first, because bootstrap depends on it and serials must be reserved before they are used.
+      if (!(await this.#writeStatusOrStall(context, observed, next.status))) return { requeueAfterMs: GRACE_MS };
       await this.#execute(context, cluster, next);
     } catch (error) {
       if (isNamespaceTerminating(error)) return {};
@@ -97,10 +102,25 @@ export class ClusterReconciler {
     return planned.some(({ status }) => isUnsettled(status.conditions)) ? { requeueAfterMs: GRACE_MS } : {};
   }
 
+  /** Returns false if the installed CRD lacks a field of the status, in which case the cluster reports that instead. */
+  async #writeStatusOrStall(
+    context: ActionContext,
+    observed: Observed,
+    status: ConcordClusterStatus,
+  ): Promise<boolean> {
+    try {
+      await writeStatus(context, status);
+      return true;
+    } catch (error) {
+      if (!isUnknownField(error)) throw error;
+      const stalled = outdatedDefinitionStatus(observed.cluster, this.#now());
+      this.#report(observed, stalled);
+      await writeStatus(context, stalled);
+      return false;
+    }
+  }
+
   async #execute(context: ActionContext, cluster: Cluster, next: Plan): Promise<void> {
-    if (next.actions.filter(isDecisive).length > 1) throw new TypeError("Plan has more than one decisive action");
-    // The status is written first, because bootstrap depends on it and serials must be reserved before they are used.
-    await writeStatus(context, next.status);
     await writeOperations(context, next.operations);
     const operationEvents = next.operations.flatMap(({ operation, events }) =>
       events.map((event) => ({ ...event, message: `ConcordOperation ${operation.name}: ${event.message}` })),
@@ -135,10 +155,10 @@ export class ClusterReconciler {
     }
   }
 
-  #report(observed: Observed, next: Plan): void {
+  #report(observed: Observed, { conditions = [] }: ConcordClusterStatus): void {
     const { metrics } = this.#parts;
     const { namespace, name } = observed.cluster;
-    for (const { type, status, reason } of next.status.conditions ?? []) {
+    for (const { type, status, reason } of conditions) {
       const labels = { namespace, name, condition: type };
       if (reason === "NotWanted" || status === "Unknown") metrics.clusterCondition.remove(labels);
       else metrics.clusterCondition.set(labels, Number(status === "True"));

@@ -42,9 +42,17 @@ test("the annotation is the default of the field", () => {
   expect(setting({ config: { autoCompactionWhenFull: false } }, tags, annotations)).toBe("false");
 });
 
+const READY = {
+  type: "Ready",
+  status: "True",
+  reason: "AsSpecified",
+  message: "",
+  lastTransitionTime: "2026-01-01T00:00:00Z",
+} as const;
+
 test.each([
   ["a new cluster", newCluster(), String(2 ** 30)],
-  ["a cluster of an earlier operator", newCluster({}, { conditions: [] }), undefined],
+  ["a cluster of an earlier operator", newCluster({}, { conditions: [READY] }), undefined],
   ["members that do not know the setting", newCluster({ image: { tag: "0.6.0" } }), undefined],
   ["a volume that cannot shrink", runningCluster({ storage: { size: "200Mi" } }, [1]), String(2 ** 30)],
 ])("the disk size for the default quota of %s", (_, observed, bytes) => {

@@ -3,10 +3,12 @@ import { effectiveSpec } from "../api/v1alpha1/defaults.ts";
 import { ANNOTATION } from "../resources/labels.ts";
 import { quantityValue } from "../resources/quantity.ts";
 import type { ClusterInfo, Observed } from "./observed.ts";
+import { conditionOf } from "./status/condition-list.ts";
 import { versionOf } from "./version.ts";
 
 /** Returns whether the default quota fits the claims. The data of an older cluster may already exceed them. */
-export const limitsQuota = ({ status }: ClusterInfo): boolean => status.limitsQuota ?? status.conditions === undefined;
+export const limitsQuota = ({ status }: ClusterInfo): boolean =>
+  status.limitsQuota ?? conditionOf(status.conditions, "Ready") === undefined;
 
 /**
  * Returns the spec for the members' configuration file. All members share the file, and one that finds an unknown

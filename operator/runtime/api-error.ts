@@ -47,7 +47,7 @@ export function isRejected(error: unknown): error is ApiError {
 }
 
 /** The API server responds with 500 to a server-side apply that has a field which is not in the schema. */
-const isUnknownField = (error: unknown): boolean =>
+export const isUnknownField = (error: unknown): boolean =>
   error instanceof ApiError && error.status === 500 && error.message.includes("field not declared in schema");
 
 /** The namespace is being deleted, so nothing can be created in it. */

@@ -235,6 +235,26 @@ describe("the operator managing a cluster", () => {
     expect(pods()).toEqual(before);
   });
 
+  test("reports a CRD that lacks a field of its status, and continues once that is applied", async () => {
+    const message = "failed to create typed patch object: .status.limitsQuota: field not declared in schema";
+    fake.server.faults = ({ path }, body) =>
+      path.includes("/status") && body.includes("limitsQuota") ? { type: "answer", status: 500, message } : undefined;
+    const running = fake.startOperator();
+    fake.createCluster("demo", { replicas: 1 });
+    await fake.until("the CRD to be reported", () => fake.condition("demo", "Stalled")?.status === "True");
+    expect(fake.condition("demo", "Healthy")).toMatchObject({ status: "False", reason: "DefinitionOutdated" });
+    expect(reported()).toContain("kubectl apply --server-side -f crds");
+    await quiet(running);
+    expect(await running.operator.metrics.registry.metrics()).toMatch(/condition="Stalled"\} 1$/m);
+    expect(claims()).toEqual([]);
+
+    fake.server.faults = () => undefined;
+    fake.patchCluster("demo", { spec: { config: { logLevel: "debug" } } });
+    await fake.ready();
+    expect(reported()).not.toContain("DefinitionOutdated");
+    expect(fake.status("demo")).toMatchObject({ limitsQuota: true });
+  });
+
   test("copies the reason why a volume is not mounted from an Event to the status", async () => {
     fake.kubelet.broken.set("demo-m1-0", "ContainerCreating");
     fake.startOperator();
