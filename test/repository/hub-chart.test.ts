@@ -530,6 +530,7 @@ describe.skipIf(helm === undefined)("the chart", () => {
   });
 
   it.each([
+    ["image.tag=0.6.0-fb4a86f", "version 0.6.0, which rejects the flags of this chart.* helm rollback"],
     ["replicaCount=2", "Several hubs cannot share a history on a volume"],
     ["autoscaling.enabled=true", "Several hubs cannot share a history on a volume"],
     ["history.s3.credentialsSecret=s3", "no bucket"],

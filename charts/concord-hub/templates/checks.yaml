@@ -6,6 +6,12 @@
   {{- fail (printf "The name %s has more than 34 characters, which is too long for the names that are derived from it. Choose a shorter release name, or set fullnameOverride" $name) }}
 {{- end }}
 
+{{- /* Hubs before 0.7.0 lack --listen-metrics, and a hub on a volume stops before its successor starts. */}}
+{{- $version := regexFind "^v?0[.][1-6][.][0-9]+" (toString .Values.image.tag) }}
+{{- if and $version (not .Values.image.digest) }}
+  {{- fail (printf "image.tag names the version %s, which rejects the flags of this chart. Set it to a build of %s. To return to an earlier version, use helm rollback" $version .Chart.AppVersion) }}
+{{- end }}
+
 {{- with .Values.history }}
   {{- if not .s3.bucket }}
     {{- if or $.Values.autoscaling.enabled (gt (int $.Values.replicaCount) 1) }}
