@@ -7,6 +7,7 @@ import { describe, expect, it } from "vitest";
 import { ROOT } from "../compat/released/checkout.ts";
 import { Release } from "../compat/released/release.ts";
 import { temporaryFolder } from "../support/folder.ts";
+import { shellBlock } from "./documents.ts";
 import { programPath } from "./programs.ts";
 
 const CHART = fileURLToPath(new URL("../../charts/concord-operator", import.meta.url));
@@ -70,6 +71,12 @@ it.skipIf(helm === undefined)(
     expect(kinds()).toEqual([]);
   },
 );
+
+it("the manual upgrades a cluster with a patch in JSON, which kubectl expects after a brace", () => {
+  const commands = 'helm() { :; }; kubectl() { if [ "$1" = patch ]; then printf %s "${4#--patch=}"; fi; }';
+  const script = `TAG=0.7.0-a1; ${commands}\n${shellBlock("docs/operate/upgrading.md", "kubectl patch")}`;
+  expect(JSON.parse(execFileSync("sh", ["-c", script]).toString())).toEqual({ spec: { image: { tag: "0.7.0-a1" } } });
+});
 
 type Schema = Readonly<Record<string, unknown>>;
 
