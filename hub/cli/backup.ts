@@ -156,7 +156,9 @@ async function restore(backup: string, flags: RestoreFlags, io: CommandIo): Prom
   print(io, flags.output, report, () => describe(report, { ...flags, encryptionKeyFile }));
   io.stderr(linesOf(report.problems, "Warning: "));
   if (report.mayLackErasures)
-    io.stderr("Warning: people who were erased after this backup are back. Erase them again\n");
+    io.stderr(
+      "Warning: people who were erased after this backup are back. Erase them again, and repeat the later deletions, cancellations and opt-outs\n",
+    );
 }
 
 function describe(report: RestoreReport, flags: RestoreFlags & { encryptionKeyFile: string }): string {

@@ -370,6 +370,7 @@ export class Delivery {
     clearTimeout(timer);
     this.#aborting.abort();
     await this.#jobs.run("last checkpoint of the queues", () => backlogs.close());
+    for (const { feed } of backlogs.all()) feed.needsLaterChanges = this.endpoints.all().length > 0;
     http.close();
   }
 

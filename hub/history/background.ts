@@ -11,6 +11,7 @@ import { expire } from "./files/removal.ts";
 import { observed } from "./model/telemetry.ts";
 import type { PeopleDirectory } from "./people/directory.ts";
 import type { Notes } from "./people/notes.ts";
+import type { WithdrawalReplay } from "./replay-withdrawals.ts";
 
 const TICK_MS = 1000;
 const CLEANUP_MS = 60_000;
@@ -35,6 +36,7 @@ export async function runBackgroundJobs(
   eraser: Eraser,
   directory: PeopleDirectory,
   notes: Notes,
+  replay: WithdrawalReplay,
   signal: AbortSignal,
 ): Promise<void> {
   const { settings, logger, keys, hubs } = people.services;
@@ -113,6 +115,8 @@ export async function runBackgroundJobs(
     ),
     repeatAfterReconnection("update of the directory", TICK_MS, () => directory.maintain(signal)),
     repeat("cleanup", UNFINISHED_MS, cleanUp),
+    repeat("recording of withdrawals", UNFINISHED_MS, () => erasures.withdrawals.saveRest()),
+    repeat("replay of withdrawals", CLEANUP_MS, () => replay.run(true)),
     repeat("expiry of revocations", HOUR_MS, () => erasures.revocations.dropExpired()),
     repeat("expiry of digests", HOUR_MS, () => erasures.records.dropOldDigests()),
     repeat("expiry of notes", expiryMs, () => notes.sweep(signal)),

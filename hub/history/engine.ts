@@ -56,6 +56,7 @@ import { Links } from "./people/links.ts";
 import { Notes } from "./people/notes.ts";
 import { Runner } from "./partition/runner.ts";
 import * as schema from "./model/schema.ts";
+import { WithdrawalReplay } from "./replay-withdrawals.ts";
 import { SqlRunner } from "./sql/runner.ts";
 import { statusOf } from "./status.ts";
 
@@ -70,6 +71,7 @@ export class Engine implements Backend {
   readonly directory: PeopleDirectory;
   readonly across: Across;
   readonly erasures: Erasures;
+  readonly withdrawalReplay: WithdrawalReplay;
   readonly revocations: Revocations;
   readonly transfers: FileTransfers;
   readonly tenants: Tenants;
@@ -108,6 +110,7 @@ export class Engine implements Backend {
     const directory = (this.directory = new PeopleDirectory(people, runner, this.links));
     this.across = new Across(people, runner, this.#sql, directory);
     this.erasures = erasures;
+    const replay = (this.withdrawalReplay = new WithdrawalReplay(people, erasures, runner, flusher));
     this.finishErasures = () => eraser.finishAll();
     this.revocations = erasures.revocations;
     this.hubs = people.services.hubs;
@@ -132,7 +135,7 @@ export class Engine implements Backend {
     });
     this.#backUp = defineBackup(people, runner);
     this.convert = defineConversion(people, runner);
-    this.#background = runBackgroundJobs(people, flusher, eraser, directory, notes, this.#stopping.signal);
+    this.#background = runBackgroundJobs(people, flusher, eraser, directory, notes, replay, this.#stopping.signal);
   }
 
   async append(

@@ -179,7 +179,10 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
       });
       return people.stop();
     });
-  return new Engine(people, erasures, broadcast, parts.move());
+  const engine = new Engine(people, erasures, broadcast, parts.move());
+  // No read may show what a restore has brought back. If this fails, the background job reports it and tries again.
+  await engine.withdrawalReplay.run().catch(ignore);
+  return engine;
 }
 
 function openStore(dataDir: string | undefined, logger: Logger | undefined): Promise<Concord> {

@@ -158,7 +158,7 @@ async function eraseAgain(
   backup: Backup,
   history: Folder,
   erased: readonly PersonKey[],
-  { prefix, encryptionKeyFile, encryption, env }: RestoreOptions,
+  { prefix, encryptionKeyFile, encryption, env, cluster }: RestoreOptions,
 ): Promise<void> {
   const { store, keys, identity } = backup;
   if (keys === undefined) return;
@@ -168,8 +168,10 @@ async function eraseAgain(
   const parts = { store, prefix: backup.prefix, keys, folder: history, logger: undefined, restores };
   const cleanup = new Cleanup(store, `${backup.prefix}cleanup/`, history, soleOwnership(1));
   await using erasures = new Erasures({ ...parts, cleanup, mentions: new Mentions(parts) });
+  // A single hub repeats withdrawals before it serves, but the hubs of a cluster get their partitions only afterwards.
+  const hasWithdrawals = cluster !== undefined && (await erasures.withdrawals.paths()).length > 0;
   // A history cannot be opened without its topic, so the first hub finishes the erasures.
-  if (!(await erasures.replay(erased)) || identity.kafka !== undefined) return;
+  if (!((await erasures.replay(erased)) || hasWithdrawals) || identity.kafka !== undefined) return;
   const engine = await openEngine({
     store,
     prefix,

@@ -58,6 +58,8 @@ export class Campaigns {
   readonly #context: Context;
   readonly #syncAtOwner: AtOwner<Sync, void>;
   readonly #retry: ForPerson<Retried, boolean | "delayed">;
+  /** The restore after which the cancellations were last repeated. */
+  #repeatedAt = 0;
 
   /** @param settled - applies the new state of a campaign to the queues, and waits for its running calls */
   constructor(context: Context, settled: (id: string) => Promise<unknown>) {
@@ -124,6 +126,7 @@ export class Campaigns {
       return { ...kept, state, ...(state === "active" && { resumedMs: Date.now(), restoredAt: engine.restoredAt }) };
     });
     await this.#sync(id);
+    if (state === "cancelled") await engine.erasures.withdrawals.markCancelled(markerOf(id, await this.#require(name)));
     for (const endMs = performance.now() + CANCELLING_MS; ;) {
       const info = await this.get(name);
       if (state !== "cancelled" || info.counts.accepted === 0 || performance.now() > endMs) return info;
@@ -137,6 +140,7 @@ export class Campaigns {
    */
   async reviewHeld(): Promise<void> {
     const { campaigns, engine } = this.#context;
+    await this.#repeatCancellations();
     const held = campaigns.all().filter(([id, { isRemoved }]) => isRemoved !== true && campaigns.isHeld(id));
     if (held.length === 0 || !engine.hubs.owns(engine.hubs.partitionOfName("campaigns"))) return;
     await this.#sync();
@@ -148,6 +152,18 @@ export class Campaigns {
       paused += Number(state === "paused");
     }
     this.#warnOfPauses(paused);
+  }
+
+  async #repeatCancellations(): Promise<void> {
+    const { campaigns, engine } = this.#context;
+    const { restoredAt } = engine;
+    if (this.#repeatedAt === restoredAt) return;
+    const [markers] = await Promise.all([engine.erasures.withdrawals.cancelledCampaigns(), campaigns.refresh()]);
+    for (const [id] of campaigns.all())
+      await campaigns.change(id, (old) =>
+        old && old.state !== "cancelled" && markers.has(markerOf(id, old)) ? { ...old, state: "cancelled" } : old,
+      );
+    this.#repeatedAt = restoredAt;
   }
 
   /** Pauses a campaign that `reviewHeld` has released before this waiting message was found. */
@@ -247,6 +263,7 @@ export class Campaigns {
 
   async #require(name: string): Promise<Campaign> {
     const { campaigns } = this.#context;
+    await this.#repeatCancellations();
     await campaigns.refresh();
     const campaign = campaigns.find(campaigns.idOf(name));
     if (campaign !== undefined) return campaign;
@@ -265,6 +282,9 @@ export class Campaigns {
     return { name, state, ...pause, created, accounts, counts, reasons: Object.fromEntries(reasons) };
   }
 }
+
+/** Names the marker of a cancellation. A later campaign can have the same name. */
+const markerOf = (id: string, { created }: Campaign): string => `${id}-${Date.parse(created)}`;
 
 /** Returns whether the message was queued again. */
 async function retry(context: Context, person: Person, failed: Retried): Promise<boolean | "delayed"> {

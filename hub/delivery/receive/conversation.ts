@@ -200,10 +200,10 @@ export class Conversation {
       // Channels do not guarantee order. This is stored instead of the original, which is then skipped as a duplicate.
       if (event.kind === "delete") await this.#add("deleted", event);
       else await this.#add(event.byAccount === true ? "sent" : "received", event);
-    } else if (isLive(row)) {
-      if (event.kind === "delete") commitDeletion(this.#person, row);
-      else await this.#edit(row, event);
-    }
+    } else if (event.kind === "delete") {
+      if (isLive(row)) commitDeletion(this.#person, row);
+      this.#person.withdraw({ type: "deletion", positions: [row.position] });
+    } else if (isLive(row)) await this.#edit(row, event);
     return true;
   }
 

@@ -144,6 +144,8 @@ export class RestoreScan {
 
   async #readIntact(pseudonym: string, skipped: () => void): Promise<void> {
     const { engine } = this.#context;
+    // A person is read before their first send, which must not precede a repeated cancellation or opt-out.
+    if (engine.restoredAt !== 0) await engine.withdrawalReplay.run();
     // Without a restore, only the histories of channels matter.
     if (engine.restoredAt === 0 && ((await engine.keyOf(pseudonym))?.channel ?? "") === "") return;
     await engine.runner.use(pseudonym, async (person) => {

@@ -77,13 +77,17 @@ async function cancel(context: Context, person: Person, { id, account }: Target)
   const row = await findRow(person, id);
   if (row === undefined || !isLive(row) || messageOf(row).account !== account) throw unknownMessage(id);
   const message = messageOf(row);
-  if (message.error?.reason === "cancelled") return message;
+  const recorded = (cancelled: Message): Message => {
+    person.withdraw({ type: "cancellation", positions: [row.position] });
+    return cancelled;
+  };
+  if (message.error?.reason === "cancelled") return recorded(message);
   // A send is registered as running before it reads its message, so nothing may be awaited from here to the commit.
   if (context.backlogs.of(person.pseudonym) !== backlog) return cancel(context, person, { id, account });
   const obstacle = obstacleTo(context, person, message);
   if (obstacle !== undefined)
     throw new ConcordError("CONCORD_CONDITION_FAILED", `Cannot cancel the message "${id}": ${obstacle}`);
-  return commitProgress(person, row, { status: "failed", error: CANCELLED });
+  return recorded(commitProgress(person, row, { status: "failed", error: CANCELLED }));
 }
 
 function obstacleTo(context: Context, person: Person, message: Message): string | undefined {

@@ -267,4 +267,5 @@ async function acceptDeletion(context: Context, person: Person, target: Target):
   const channel = { account: old.conversation, address: old.address ?? "", channelChange: WAITING };
   const message = { ...deletedMessage(old, old.changed), ...ids, ...channel };
   commitStep(person, row, { type: "deleted", message }, attachmentsOf(old));
+  person.withdraw({ type: "deletion", positions: [row.position] });
 }

@@ -6,20 +6,23 @@ import { ConcordError, invalidConfiguration } from "../../../common/errors.ts";
 import { writeBytes } from "../../../common/objects/folder-bytes.ts";
 import { type Folder, isDenied, isMissing } from "../../../common/objects/location.ts";
 import type { Logger } from "../../../common/observability/log.ts";
-import { within } from "../../../common/timers.ts";
+import { pause, within } from "../../../common/timers.ts";
 import { contentsOf } from "../../../node/backup/file-names.ts";
 import { Shipper } from "../../../node/backup/shipper.ts";
 import { SHIPPER_LIMITS } from "../../../node/backup/shipper-options.ts";
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import type { Concord } from "../../../node/index.ts";
 import { ACTIVE } from "../erasure/records.ts";
+import { CAMPAIGNS } from "../erasure/withdrawals.ts";
 import { readNote, SAVED_FROM } from "../keys/folder-notes.ts";
 import { folderIdOf, ID_FILE, readIdentity } from "../keys/identity.ts";
 import { unexportedKey } from "../keys/key-export.ts";
 import { openFolder } from "../moving/copy.ts";
+import { WITHDRAWN } from "../parquet/layout.ts";
 import { isAttachment } from "./check.ts";
 import { CONTINUOUS, mirrorOf, SHIPPED } from "./layout.ts";
 import { Mirror } from "./mirror.ts";
+import { deleteReplaced } from "./replaced.ts";
 
 export interface ContinuousOptions {
   /** A directory, or `s3://<bucket>/<prefix>`. */
@@ -37,6 +40,11 @@ export interface ContinuousOptions {
 const FULL_EVERY_MS = 3_600_000;
 /** Each of these operations waits this long for the target, and then continues without it. */
 export const WAIT_MS = { start: 5000, shutdown: 5000, erasure: 20_000, upload: 50_000 };
+/**
+ * The copy of a replaced hub is deleted once it has been quiet for longer than a running hub's copy ever is. With the
+ * pause between the checks, that is within the two hours for which an erased key may stay in the backup.
+ */
+export const REPLACED_MS = { quiet: 1.5 * FULL_EVERY_MS, check: FULL_EVERY_MS / 6 };
 /** A backup that lags by more has an outage or a backlog, so uploads do not wait for it. */
 const BEHIND_SECONDS_MAX = 5;
 /** A backup that lags by more is down, and not merely slow, so erasures do not wait for it either. */
@@ -101,7 +109,8 @@ export class ContinuousBackup {
           } finally {
             if (!isCopied) this.#mirror.note(name, false);
           }
-          if (name.startsWith(ACTIVE) && this.#isCompared) await this.#copyErasure();
+          const isRemoval = [ACTIVE, WITHDRAWN, CAMPAIGNS].some((below) => name.startsWith(below));
+          if (isRemoval && this.#isCompared) await this.#copyErasure();
         },
         remove: (guard) => location.remove(guard).finally(() => this.#mirror.note(name, true)),
       };
@@ -122,8 +131,9 @@ export class ContinuousBackup {
       const isOutage = ConcordError.is(error) && error.code === "CONCORD_FILE_FAILED";
       if (!isOutage || isDenied(error) || isMissing(error)) throw error;
     });
+    const shipped = await openFolder(this.#root.name + SHIPPED, env);
     this.#shipper = new Shipper({
-      folder: this.#afterMirror(await openFolder(this.#root.name + SHIPPED, env)),
+      folder: this.#afterMirror(shipped),
       endpoints: () => Promise.resolve(store.clientUrls),
       open: (url) => new AdminClient(url, { credentials: { tokenFile } }),
       fullEveryMs: FULL_EVERY_MS,
@@ -134,6 +144,7 @@ export class ContinuousBackup {
     this.#running = this.#shipper.run(this.#stopping.signal).catch((error: unknown) => {
       logger.error("The continuous backup has stopped", { event: "backup.stopped", detail: String(error) });
     });
+    void this.#deleteReplaced(shipped);
   }
 
   /** Ships the last changes, and stops. The store must still be open. */
@@ -151,11 +162,28 @@ export class ContinuousBackup {
     this.#closed.abort();
   }
 
-  /** An erasure that has been confirmed must not be among the last seconds that a restore loses. */
+  async #deleteReplaced(shipped: Folder): Promise<void> {
+    const { store, logger } = this.#options;
+    while (await pause(REPLACED_MS.check, this.#stopping.signal, { background: true })) {
+      // An old copy stays until this hub's own can be restored.
+      if ((this.#shipper?.shipped()?.secondsBehind ?? Infinity) > DOWN_SECONDS) continue;
+      try {
+        for (const clusterId of await deleteReplaced(this.#root, shipped, store.status().clusterId, REPLACED_MS.quiet))
+          logger.info("The backup of the replaced hub was deleted", { event: "backup.replaced_deleted", clusterId });
+      } catch (error) {
+        const detail = (error as Error).message;
+        logger.warn("The backup of a replaced hub cannot be deleted yet", { event: "backup.replaced_kept", detail });
+      }
+    }
+  }
+
+  /** An erasure or a withdrawal that has been confirmed must not be among the last seconds that a restore loses. */
   async #copyErasure(): Promise<void> {
     const copied = this.#mirror.update().then(() => true, ignore);
     if (this.secondsBehind <= DOWN_SECONDS && (await within(WAIT_MS.erasure, copied)) === true) return;
-    this.#options.logger.warn("An erasure has not reached the backup yet", { event: "backup.erasure_pending" });
+    this.#options.logger.warn("An erasure, deletion, cancellation or opt-out has not reached the backup yet", {
+      event: "backup.erasure_pending",
+    });
   }
 
   /** Makes a large upload wait for its own copy, which would otherwise delay the log. Returns whether it was copied. */

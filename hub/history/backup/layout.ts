@@ -4,7 +4,7 @@ import type { BackupLocation, Folder } from "../../../common/objects/location.ts
 import { packed, unpacked } from "../../../common/objects/packing.ts";
 import { Measured } from "../../../node/backup/snapshot-file.ts";
 import type { Entry } from "../moving/copy.ts";
-import { ERASED, REMOVALS } from "../parquet/layout.ts";
+import { ERASED, REMOVALS, WITHDRAWN } from "../parquet/layout.ts";
 
 // The files of a backup, and the format of its two lists.
 
@@ -45,6 +45,9 @@ const NEWLINE = 0x0a;
 export const personIdOf = (path: string): string | undefined => PERSON_FILE.exec(path)?.[1];
 export const isErasureMarker = (path: string): boolean => path.endsWith(`/${ERASED}`);
 export const isAboutRemoval = (path: string): boolean => isErasureMarker(path) || path.startsWith(REMOVALS);
+/** Returns whether a listed file is missing only because an erasure has just removed the records of its history. */
+export const isJustErased = ({ path, problem }: CheckedFile): boolean =>
+  problem === MISSING && path.startsWith(WITHDRAWN);
 
 /** Writes one line of JSON for each item. The last line is a checksum of the others. */
 export async function writeList(folder: Folder, path: string, items: AsyncIterable<object>): Promise<SavedFile> {

@@ -6,7 +6,7 @@ import { despiteCompaction } from "../../../node/client/store/pages.ts";
 import { Concord } from "../../../node/index.ts";
 import { ConcordJournal } from "../../journal/concord-journal.ts";
 import { type Identity, readIdentity } from "../keys/identity.ts";
-import { type Entry, rowsBelow } from "../moving/copy.ts";
+import { type Entry, rowsBelow, rowsDespiteCompaction } from "../moving/copy.ts";
 import { prefixOf } from "../moving/journal.ts";
 import { feedPositionOf, partitionName, putFeedPosition, putStart, startOf } from "../partition/positions.ts";
 import type { Services } from "../partition/services.ts";
@@ -27,18 +27,19 @@ export async function saveKeys(services: Services, target: Folder, endOf: Journa
     const { bytes, sha256 } = await store.backup(target.name + SNAPSHOT);
     return [{ path: SNAPSHOT, bytes, sha256 }, ...(journal === undefined ? [] : [await writeKeys(target, journal())])];
   }
-  async function* all(isAtOnce: boolean): AsyncGenerator<Entry> {
-    if (isAtOnce) yield* (await store.list({ prefix })).filter(({ lease }) => lease === undefined);
-    else yield* rowsBelow(store, prefix);
+  let attempts = 0;
+  async function* all(): AsyncGenerator<Entry> {
+    // The watch receives all writes of the hubs, so the first attempt does without it.
+    yield* (attempts += 1) === 1 ? rowsBelow(store, prefix) : rowsDespiteCompaction(store, prefix);
     yield* journal?.() ?? [];
   }
   try {
-    return [await despiteCompaction((isAtOnce) => writeKeys(target, all(isAtOnce)))];
+    return [await despiteCompaction(() => writeKeys(target, all()))];
   } catch (cause) {
     if (!ConcordError.is(cause) || cause.code !== "CONCORD_COMPACTED") throw cause;
     const message =
-      "The cluster compacted its history while the backup read the hub's keys. " +
-      "Raise its --auto-compaction-retention or its quota, or choose a faster target";
+      "The cluster kept compacting its newest changes while the backup read the hub's keys. " +
+      "Raise its --auto-compaction-retention or its quota";
     throw new ConcordError("CONCORD_UNHEALTHY", message, { cause });
   }
 }

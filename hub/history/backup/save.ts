@@ -14,7 +14,7 @@ import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { Runner } from "../partition/runner.ts";
 import type { Services } from "../partition/services.ts";
 import { FileChecker } from "./check.ts";
-import { type CheckedFile, HISTORY, isAboutRemoval, MANIFEST, writeList } from "./layout.ts";
+import { type CheckedFile, HISTORY, isAboutRemoval, isJustErased, MANIFEST, writeList } from "./layout.ts";
 import { Packer } from "./packs.ts";
 import { type ListedPerson, peopleReadAhead } from "./read-ahead.ts";
 import { copyPerson, liveFilesOf, type PersonCopy } from "./save-files.ts";
@@ -159,7 +159,9 @@ async function backUp(
     await cleanup.finishAll();
     for (const below of ["messages/", REMOVALS])
       for await (const paths of batchesOf(filesIn(folder, below, unmarked)))
-        yield* (await mapInParallel(paths.filter(isAboutRemoval), (path) => checker.check(path))).map(listed);
+        yield* (await mapInParallel(paths.filter(isAboutRemoval), (path) => checker.check(path)))
+          .filter((file) => !isJustErased(file))
+          .map(listed);
   }
   await writeList(target, MANIFEST, copyAll());
   // The id comes from the store, because a copy of a damaged id file would make the whole backup unusable.

@@ -14,6 +14,7 @@ import {
   HISTORY,
   isAboutRemoval,
   isErasureMarker,
+  isJustErased,
   KEYS,
   MISSING,
   personIdOf,
@@ -71,7 +72,7 @@ export async function verifyBackup(backup: Backup): Promise<Contents> {
       ? checker.check(name, people.get(personIdOf(name) ?? ""))
       : new FileChecker(folder).check(path));
     const problem = found.problem ?? differenceOf(found, manifest?.get(path));
-    if (problem !== undefined) problems.set(path, problem);
+    if (problem !== undefined && !(isContinuous && isJustErased(found))) problems.set(path, problem);
     unseen.delete(path);
     if (path.startsWith(HISTORY) && !isAboutRemoval(name) && name !== SAVED_FROM) total.files += 1;
     total.bytes += found.bytes ?? 0;

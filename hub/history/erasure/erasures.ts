@@ -19,6 +19,7 @@ import { Records, type Removal } from "./records.ts";
 import { Repeats } from "./repeats.ts";
 import { Revocations } from "./revocations.ts";
 import { TenantMarkers } from "./tenant-markers.ts";
+import { Withdrawals } from "./withdrawals.ts";
 import { addressesOf } from "../partition/activity.ts";
 import { notesUnder } from "../people/notes.ts";
 import type { Person } from "../partition/person.ts";
@@ -70,6 +71,7 @@ export class Erasures implements KeyEraser {
   readonly repeats: Repeats;
   readonly records: Records;
   readonly tenantMarkers: TenantMarkers;
+  readonly withdrawals: Withdrawals;
   /** Undefined if this process does not own the store, whose operator then decides when it is compacted. */
   readonly purge: Purge | undefined;
   /** Whether this process knows of an erasure that it has not finished. */
@@ -91,6 +93,7 @@ export class Erasures implements KeyEraser {
     this.#parts = parts;
     this.records = new Records(parts);
     this.tenantMarkers = new TenantMarkers(parts);
+    this.withdrawals = new Withdrawals(parts, this.records);
     this.purge = purge;
     this.repeats = new Repeats(parts.keys.derive("repeats"));
     this.revocations = new Revocations(parts.store, `${parts.prefix}revoked/`, parts.keys);
@@ -222,6 +225,7 @@ export class Erasures implements KeyEraser {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    await this.withdrawals.saveRest().catch(ignore);
     await this.revocations.close();
     await this.purge?.close();
   }

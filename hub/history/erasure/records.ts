@@ -74,8 +74,11 @@ export class Records {
   }
 
   save(removal: Removal): Promise<void> {
-    const path = (needsReplay(removal) ? ACTIVE : EXPIRED) + removal.id;
-    return writeBytes(this.#parts.folder, path, encrypt(this.#key, path, JSON.stringify(removal)));
+    return this.write((needsReplay(removal) ? ACTIVE : EXPIRED) + removal.id, removal);
+  }
+
+  write(path: string, record: object): Promise<void> {
+    return writeBytes(this.#parts.folder, path, encrypt(this.#key, path, JSON.stringify(record)));
   }
 
   /** Returns the writes with which the store notes that it has applied a record. */
@@ -133,6 +136,10 @@ export class Records {
 
   /** Returns those of these records that exist and are intact, oldest first. */
   async #read(paths: readonly string[]): Promise<Removal[]> {
+    return (await this.read<Removal>(paths)).sort((a, b) => a.timeMs - b.timeMs);
+  }
+
+  async read<Content>(paths: readonly string[]): Promise<Content[]> {
     const { folder, logger } = this.#parts;
     const found = await mapInParallel(paths, async (path) => {
       const bytes = await readBytes(folder, path).catch((error: unknown) => {
@@ -144,8 +151,8 @@ export class Records {
           event: "erasure.record_damaged",
           path: folder.name + path,
         });
-      return json === undefined ? [] : [JSON.parse(json) as Removal];
+      return json === undefined ? [] : [JSON.parse(json) as Content];
     });
-    return found.flat().sort((a, b) => a.timeMs - b.timeMs);
+    return found.flatMap((each) => each);
   }
 }

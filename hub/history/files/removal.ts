@@ -17,9 +17,9 @@ export async function deleteMatching(
   flusher: Flusher,
   skips: FileFilter,
   matches: (row: Row) => boolean,
+  upTo = person.tail.changed,
 ): Promise<number> {
   const { key } = person;
-  const upTo = person.tail.changed;
   let deleted = 0;
   for (let first = 1; first <= upTo;) {
     await flusher.admit(person.partition);

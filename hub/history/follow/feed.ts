@@ -52,6 +52,8 @@ function reportedIn(key: PersonKey, encrypted: Uint8Array): Reported | undefined
 export class Feed implements JournalListener {
   /** The first entry that has not been consumed. */
   position: number;
+  /** The consumer also needs what a library writes while the feed is closed, as an endpoint does. */
+  needsLaterChanges = true;
   readonly #people: LoadedPeople;
   readonly #claim: Claim;
   readonly #stopping = new AbortController();
@@ -130,6 +132,7 @@ export class Feed implements JournalListener {
 
   /** Lets a library that opens the history later trim the partition, if the consumer needs nothing in it. */
   async release(): Promise<void> {
+    if (this.needsLaterChanges) return;
     if (this.#saved === this.#end && this.#claim.isValid) await this.#write(this.#saved, false);
   }
 

@@ -66,6 +66,15 @@ export class KeptOptOuts {
     return hashes.map((hash) => (row ? op.put(this.#prefix + hash, row) : op.delete(this.#prefix + hash)));
   }
 
+  /** Keeps an opt-out under some of its hashes, except where an equal or stronger one is kept. */
+  async add(wanted: readonly string[], hashes: readonly string[], kept: OptOut): Promise<void> {
+    for (const key of wanted.map((hash) => this.#prefix + hash)) {
+      const old = ((await this.#store.read(key))?.json() as Row | undefined)?.by;
+      if (strongerOf(kept.by, old) !== old)
+        await this.#store.put(key, JSON.stringify({ ...kept, hashes } satisfies Row));
+    }
+  }
+
   /** Applies a change in this process, until `release` reports that the store has it. */
   hold({ hashes, kept }: OptOutChange, removedMs: number): void {
     for (const hash of hashes) this.#unsaved.set(hash, kept && { ...kept, hashes, removedMs });

@@ -33,15 +33,51 @@ export const openFolder = (name: string, env: Readonly<Record<string, string | u
  * process.
  */
 export async function* rowsBelow(store: KeyValueStore, prefix: string, except?: string): AsyncGenerator<Entry> {
+  for await (const rows of batchesBelow(store, prefix, true))
+    yield* rows.filter(({ key, lease }) => key !== except && lease === undefined);
+}
+
+/**
+ * Like `rowsBelow`, but a compaction may overtake it. It reads the newest rows, and a watch provides the earlier values
+ * of those that have changed meanwhile. It is complete when it has as many rows as that revision had.
+ */
+export async function* rowsDespiteCompaction(store: KeyValueStore, prefix: string): AsyncGenerator<Entry> {
+  const range = { from: prefix, to: `${prefix}\x7f` };
+  const stopping = new AbortController();
+  using _stop = { [Symbol.dispose]: () => stopping.abort() };
+  const changes = store.watch(range, { previous: true, signal: stopping.signal });
+  const revision = (await changes.started) - 1;
+  const count = await store.count(range, { revision });
+  const found = new Set<string>();
+  const replaced: Row[] = [];
+  const take = (row: Row): boolean => {
+    if (row.modRevision > revision || found.has(row.key)) return false;
+    if (found.add(row.key).size === count) stopping.abort();
+    return row.lease === undefined;
+  };
+  const watch = async (): Promise<void> => {
+    for await (const { value, previous } of changes)
+      if (previous !== undefined && take(previous)) replaced.push(previous);
+      // The store omits the earlier value of a change that is compacted already.
+      else if (previous === undefined && value?.version !== 1) return;
+  };
+  const failure = watch().catch((error: unknown) => error as Error);
+  for await (const rows of batchesBelow(store, prefix, false)) yield* [...rows.filter(take), ...replaced.splice(0)];
+  const error = await failure;
+  if (found.size < count) throw error ?? new ConcordError("CONCORD_COMPACTED", "A compaction has overtaken the watch");
+  yield* replaced;
+}
+
+/** @param isPinned - reads everything at the revision of the first page */
+async function* batchesBelow(store: KeyValueStore, prefix: string, isPinned: boolean): AsyncGenerator<Row[]> {
   let revision = 0;
-  const whole = async (row: Row): Promise<Entry[]> =>
+  const whole = async (row: Row): Promise<Row[]> =>
     row.value.length === row.valueBytes ? [row] : store.list({ key: row.key }, { revision });
   for (let from: string | undefined = prefix; from !== undefined;) {
     const options = { limit: PAGE_ROWS, valueBytesMax: SHORT_VALUE_BYTES, revision };
     const page = await store.page({ from, to: `${prefix}\x7f` }, options);
-    revision ||= page.revision;
-    for await (const rows of batchesOf(page.rows.filter(({ key, lease }) => key !== except && lease === undefined)))
-      yield* (await mapInParallel(rows, whole)).flat();
+    if (isPinned) revision ||= page.revision;
+    for await (const rows of batchesOf(page.rows)) yield (await mapInParallel(rows, whole)).flat();
     const last: string | undefined = page.rows.at(-1)?.key;
     from = last === undefined ? undefined : `${last}\0`;
   }

@@ -28,6 +28,9 @@ export const attachmentsFolder = (personId: string): string => `files/person=${p
 export const ERASED = "erased";
 /** This folder has a record of each erasure and of each history that has expired. */
 export const REMOVALS = "removals/";
+/** This folder has the records of deletions, cancellations and opt-outs, until their history is removed. */
+export const WITHDRAWN = `${REMOVALS}withdrawn/`;
+export const withdrawnFolder = (personId: string): string => `${WITHDRAWN}${personId}/`;
 
 export function storedFile({ first, last }: Range, changed: number): StoredFile {
   return { name: `${first}-${last}-${changed}.parquet`, first, last, changed, isLost: false };

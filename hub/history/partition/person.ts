@@ -10,6 +10,7 @@ import { applyChange } from "./activity.ts";
 import type { Notice, PersonListener } from "./listeners.ts";
 import type { Partition } from "./partition.ts";
 import type { PersonState } from "./people-in-memory.ts";
+import type { Withdrawal } from "./services.ts";
 import { type Details, isRecord } from "../model/conversation/details.ts";
 import { summaryOfSwitch, type Switch } from "../model/conversation/switch.ts";
 import type { Row } from "../model/row.ts";
@@ -76,6 +77,8 @@ export class Person {
   lastChangeMs = 0;
   /** The caller of the latest write. Its share of space also pays for what follows, such as statuses and copies. */
   payer: string | undefined;
+  /** Present until the records of `withdraw` have been written. The response to a write waits for it. */
+  withdrawing: Promise<void> | undefined;
   isLoaded = false;
   /** The records that were in the journal when the partition was opened, until `load` has replayed them. */
   unreplayed: readonly JournalSlice[] | undefined;
@@ -264,6 +267,20 @@ export class Person {
     this.assertWriting();
     this.partition.services.space.check(caller, bytes, count);
     this.payer = caller;
+  }
+
+  /** Records that a restore must repeat a change, once the changes so far are durable. */
+  withdraw(withdrawal: Withdrawal): void {
+    const key = this.existingKey;
+    const { withdrawals } = this.partition.services.erasures;
+    const save = async (): Promise<void> => {
+      // An erasure has removed the history's other records, and needs none.
+      if (this.key === key) await withdrawals.save(this.pseudonym, key, withdrawal);
+    };
+    const saved = this.#durable.then(save, ignore).then(() => {
+      if (this.withdrawing === saved) this.withdrawing = undefined;
+    });
+    this.withdrawing = saved;
   }
 
   /** Applies a change, hands it to the journal and queues it for the followers. */

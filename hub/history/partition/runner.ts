@@ -104,6 +104,7 @@ export class Runner {
       const isNoneDurable = person.partition.writer.durableEnd.offset <= startOffset;
       throw isStoreFull(cause) && isNoneDurable ? cause : unknownOutcome(cause as Error);
     }
+    if (person.withdrawing !== undefined) await person.withdrawing;
     // The write has succeeded. If one of these steps fails, the next flush repeats it and reports the error.
     if (hasEffects) await Promise.allSettled([this.#groups.copyAfterWrite(person), removeReleased(person)]);
   }

@@ -3,6 +3,7 @@ import type { Logger } from "../../../common/observability/log.ts";
 import type { Hubs } from "../../cluster/hubs.ts";
 import type { Space } from "../../load/space.ts";
 import type { Keys, PersonKey } from "../keys/keys.ts";
+import type { OptOutChange } from "../keys/opt-outs.ts";
 import type { Attachments } from "../storage/attachments.ts";
 import type { Cleanup } from "../storage/cleanup.ts";
 import type { Restores } from "../keys/restores.ts";
@@ -70,10 +71,22 @@ export interface Answerers {
   hasEndpointFor(person: string, conversation: string): boolean;
 }
 
+/** A change that a restore must not undo, other than the removal of a whole history. */
+export type Withdrawal =
+  | { readonly type: "deletion" | "cancellation"; readonly positions: readonly number[] }
+  /** The name is encrypted with the person's key. Changes after the number `upTo` stay. */
+  | { readonly type: "conversation"; readonly name: string; readonly upTo: number; readonly isByPerson: boolean }
+  | { readonly type: "file"; readonly id: string }
+  | { readonly type: "note"; readonly digest: string }
+  /** This replaces the history's earlier one. It does not apply after an opt-in that is later than `optedInMs`. */
+  | ({ readonly type: "opt-out"; readonly optedInMs: number | undefined } & OptOutChange);
+
 /** The part of `Erasures` that lower layers use without importing `erasure/`. */
 export interface KeyEraser {
   /** Repeats the removal of a person whose folder has the marker, and records the rest of it as a task. */
   deleteMarked(person: Person, key: PersonKey): Promise<unknown>;
+  /** `save` never rejects. It writes the record later if the folder fails. */
+  readonly withdrawals: { save(pseudonym: string, key: PersonKey, withdrawal: Withdrawal): Promise<void> };
   /** Compacts the store. It is undefined unless the history owns the store. */
   readonly purge: { compact(): Promise<void>; compactErased(): Promise<void> } | undefined;
 }

@@ -287,12 +287,14 @@ export async function deleteMessage(person: Person, id: string, isByPerson = fal
   const row = await findRow(person, id);
   if (row === undefined || !isOfMessage(row)) throw unknownMessage(id);
   if (isByPerson) checkNotOfChannel(messageOf(row), "delete");
-  if (!hasContent(row)) return;
+  // A crash may have come between the first request and its record.
+  if (!hasContent(row)) return person.withdraw({ type: "deletion", positions: [row.position] });
   const { stored, rows = [] } = (await versionsBehind(person, row)) ?? {};
   // The message goes last, so that a request which a crash has cut short can be repeated.
   for (const version of rows) commitDeletion(person, version);
   if (stored !== undefined) commitDetails(person, stored, { ...stored.details, branches: undefined });
   commitDeletion(person, row);
+  person.withdraw({ type: "deletion", positions: [...rows, row].map(({ position }) => position) });
 }
 
 export function commitDeletion(person: Person, row: Row, origin = row.origin): void {

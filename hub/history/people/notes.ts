@@ -92,6 +92,7 @@ export class Notes {
         "A colleague has written this note. Ask them or an administrator to delete it",
       );
     await this.#remove(row);
+    await this.#people.services.erasures.withdrawals.save(pseudonym, key, { type: "note", digest: digestOf(key, row) });
   }
 
   /** Deletes the notes that have expired, and those whose history an older release has removed. */
@@ -173,6 +174,20 @@ export class Notes {
   #pseudonymOf(name: string): string {
     return this.#people.services.keys.pseudonymOf(checkedName("person", name));
   }
+}
+
+/** Identifies a note, and differs for a later one with the same id. */
+const digestOf = (key: PersonKey, { value }: Row): string => key.hash(Buffer.from(value).toString("base64"));
+
+/** Repeats the deletion of a note. */
+export async function deleteNoteWith(
+  services: Services,
+  pseudonym: string,
+  key: PersonKey,
+  digest: string,
+): Promise<void> {
+  for (const row of await services.store.list(notesUnder(services, pseudonym)))
+    if (digestOf(key, row) === digest) await services.store.delete(row.key);
 }
 
 function opened(key: PersonKey, row: Row): Note {

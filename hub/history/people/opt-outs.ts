@@ -16,6 +16,15 @@ export async function optOut(person: Person, by: OptOutSource, timeMs?: number):
   const optedOutMs = givenMs === undefined ? profile.optedOutMs : Math.max(givenMs, profile.optedOutMs ?? 0);
   if (optedOut !== profile.optedOut || optedOutMs !== profile.optedOutMs)
     await person.partition.fileStates.saveProfile(person, { ...profile, optedOut, optedOutMs });
+  // A repeated request writes the record too, because a crash may have prevented that.
+  record(person);
+}
+
+/** Records the person's present choice for a restore. */
+function record(person: Person): void {
+  const { optedOut: by, optedOutMs: timeMs, optedInMs } = person.existingKey.profile;
+  const change = by && person.partition.services.keys.optOuts.keeping(addressesOf(person), { by, timeMs });
+  person.withdraw({ type: "opt-out", hashes: [], ...change, optedInMs });
 }
 
 /** Applies the opt-out that was kept for one of the person's addresses when another history was removed. */
@@ -40,4 +49,5 @@ export async function optIn(person: Person, timeMs = Infinity, others: readonly 
     optedOutMs: undefined,
     optedInMs,
   });
+  if (profile.optedOut !== undefined) record(person);
 }

@@ -6,7 +6,7 @@ import { ConcordError, isStoreFull } from "../../../common/errors.ts";
 import type { PutOperation } from "../../../node/contract/operations.ts";
 import type { Ownership } from "../../cluster/ownership.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
-import { attachmentsFolder, ERASED, messagesFolder } from "../parquet/layout.ts";
+import { attachmentsFolder, ERASED, messagesFolder, withdrawnFolder } from "../parquet/layout.ts";
 import { writeErasureMarker } from "../parquet/marker.ts";
 
 /**
@@ -83,6 +83,7 @@ export class Cleanup {
       // A second cleanup of this person may be writing the same file, so its partial file must stay too.
       await this.#remove(messagesFolder(personId), (name) => name !== ERASED);
       await this.#removeAttachments(personId, "");
+      await this.#remove(withdrawnFolder(personId), () => true);
       if (!isMarked) await mark();
     } else await this.#removeAttachments(personId, attachmentId);
     await this.#store.delete(this.#prefix + task);

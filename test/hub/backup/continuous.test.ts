@@ -1,7 +1,7 @@
 import { existsSync, globSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
-import { ContinuousBackup, WAIT_MS } from "../../../hub/history/backup/continuous.ts";
+import { ContinuousBackup, REPLACED_MS, WAIT_MS } from "../../../hub/history/backup/continuous.ts";
 import { History } from "../../../hub/history/index.ts";
 import { temporaryPaths } from "../../support/hub/backups.ts";
 import { runHubCommand } from "../../support/hub/command.ts";
@@ -85,6 +85,37 @@ describe("a continuous backup", () => {
     const texts = await Promise.all(["ann", "bob", "eve"].map((person) => textsOf(restored, person)));
     expect(texts).toEqual([["edited", "filed later"], ["last", "after the restore"], []]);
     expect(globSync(at("second/history/files/*", `${file.id}*`))).toHaveLength(2);
+  });
+
+  test("deletes the copy of a replaced hub, which erasures do not reach", async () => {
+    using _wait = vi.spyOn(WAIT_MS, "shutdown", "get").mockReturnValue(POLL.timeout);
+    using check = vi.spyOn(REPLACED_MS, "check", "get").mockReturnValue(10);
+    const { at, bucket, start, run, open } = await site();
+    const copies = () => new Set([...bucket.objects.keys()].flatMap((key) => /^hub\/\w+\/\w+\//.exec(key) ?? []));
+    const isComplete = ({ event }: { event?: unknown }) => event === "shipping.full_backup_taken";
+    {
+      await using hub = await start("first");
+      for (const person of ["ann", "eve"]) await hub.engine.append(person, [{ text: "Hi" }]);
+      await hub.engine.flush();
+      await expect.poll(() => hub.log.some(isComplete)).toBe(true);
+      await hub.engine.updatePerson("ann", { optedOut: true });
+      await expect.poll(() => [...bucket.objects.keys()].some((key) => key.endsWith("/opt-out"))).toBe(true);
+    }
+    const old = copies();
+    expect(await run("restore", TARGET, `--data-dir=${at("second")}`)).toMatchObject({ status: 0 });
+    {
+      await using hub = await start("second");
+      await hub.engine.erase("eve");
+      await expect.poll(() => hub.log.some(isComplete)).toBe(true);
+      const checks = check.mock.calls.length;
+      await expect.poll(() => check.mock.calls.length).toBeGreaterThan(checks + 1);
+      expect(copies().size).toBe(4);
+      using _quiet = vi.spyOn(REPLACED_MS, "quiet", "get").mockReturnValue(0);
+      await expect.poll(() => copies().intersection(old).size).toBe(0);
+    }
+    expect(await run("restore", TARGET, `--data-dir=${at("third")}`)).toMatchObject({ status: 0, err: "" });
+    await using restored = await open("third");
+    expect((await restored.people()).items).toMatchObject([{ name: "ann", optedOut: true }]);
   });
 
   test("is verified while the hub replaces and erases files, and still shows a lost one", async () => {

@@ -13,10 +13,12 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { unpacked } from "../../../common/objects/packing.ts";
 import { fileLocation } from "../../../common/objects/file-location.ts";
 import type { Folder } from "../../../common/objects/location.ts";
+import { KEYS, readKeys } from "../../../hub/history/backup/layout.ts";
 import { History } from "../../../hub/history/index.ts";
 import { openEngine } from "../../../hub/history/open.ts";
 import { ConcordJournal } from "../../../hub/journal/concord-journal.ts";
 import { connect } from "../../../node/client/connect.ts";
+import { op } from "../../../node/client/store/operations.ts";
 import { Concord } from "../../../node/index.ts";
 import { shellBlock } from "../../repository/documents.ts";
 import { Child } from "../../support/child.ts";
@@ -287,6 +289,45 @@ describe("a restore", () => {
 });
 
 describe("a backup of a cluster", () => {
+  test("has the keys of one revision, although they exceed a response and compactions overtake it", async () => {
+    const [at, cluster] = [temporaryPaths(), await newCluster()];
+    await using store = await connect({ endpoints: cluster.clientUrls });
+    const engine = await openEngine({ dataDir: at("hub"), store, partitions: 2 });
+    await exportKeyOf(at("hub"));
+    const large = Buffer.alloc(1_000_000);
+    for (let number = 0; number < 68; number++) await cluster.put(`hub/data/large/${number}`, large);
+    // These keys are on the first and on the last page. Each round changes both, and replaces a third one.
+    let round = 0;
+    const change = () =>
+      cluster.txn({
+        then: [
+          ...["a", "z", `z-${(round += 1)}`].map((name) => op.put(`hub/data/${name}`, String(round))),
+          op.delete(`hub/data/z-${round - 1}`),
+        ],
+      });
+    for (let number = 0; number < 1000; number++) await cluster.put(`hub/data/small/${number}`, "");
+    await change();
+    const page = store.page.bind(store);
+    using _paging = vi.spyOn(store, "page").mockImplementation(async (selection, options) => {
+      if (options?.valueBytesMax !== undefined) {
+        const { revision } = await change();
+        // The newest change stays, as it does under any retention.
+        await cluster.compact(revision - 1);
+      }
+      return page(selection, options);
+    });
+    await engine.backup(at("backup"));
+    await engine.close();
+
+    const rows = await Array.fromAsync(readKeys(fileLocation(at("backup", KEYS))));
+    const own = rows.filter(({ key }) => /\/(?:a|z|z-\d+)$/.test(key)).map(({ key, value }) => [key, String(value)]);
+    const saved = own[0]![1];
+    expect(own.toSorted()).toEqual(["a", "z", `z-${saved}`].map((name) => [`hub/data/${name}`, saved]));
+    expect(Number(saved)).toBeLessThan(round);
+    expect(rows.filter(({ value }) => large.equals(value))).toHaveLength(68);
+    expect(new Set(rows.map(({ key }) => key)).size).toBe(rows.length);
+  });
+
   test.for(["the store", "a topic"])("with the journal in %s goes to a cluster or to a single hub", async (where) => {
     const [at, cluster, other, bucket] = [temporaryPaths(), await newCluster(), await newCluster(), await newBucket()];
     await using store = await connect({ endpoints: cluster.clientUrls });

@@ -1,3 +1,5 @@
+import { rmSync } from "node:fs";
+import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { CAMPAIGNS_FOR_ACCOUNT } from "../../../hub/delivery/registry/campaign-states.ts";
 import { DELIVERY_LIMITS } from "../../../hub/delivery/schema.ts";
@@ -358,7 +360,7 @@ test("a restore pauses the campaigns that have waiting messages, and no others",
   await rig.restart();
   await expect.poll(() => rig.channel.requests.length).toBe(5);
   const restore = await rig.backUpStore();
-  await rig.delivery.campaigns.setState("spring", "cancelled");
+  await rig.delivery.campaigns.setState("spring", "paused");
   repair();
   await restore();
   expect(await stateOf("spring")).toBe("paused");
@@ -381,7 +383,8 @@ test("cancelling a campaign after a restore sends nothing, and calls only certai
   await rig.send("eve", "Offer", SPRING);
   await rig.delivery.campaigns.setState("spring", "cancelled");
   await settle(rig, { sent: 1, failed: 4, cancelled: 2, expired: 2 });
-  // A second restore undoes the cancellation of the campaign, but the files still have that of its messages.
+  // Without its marker, a second restore undoes the cancellation of the campaign, but not that of its messages.
+  rmSync(join(rig.storage.directory, "history/removals/campaigns"), { recursive: true });
   await rig.engine.flush();
   await restore();
   await settle(rig, { sent: 1, failed: 3, cancelled: 1, expired: 2 });

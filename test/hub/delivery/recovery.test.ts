@@ -283,6 +283,7 @@ test("a file that cannot be read delays its conversation, and is not a problem o
 test.each(["restart", "crash"] as const)("the library can use the data between a %s and the next hub", async (end) => {
   const rig = await TestDelivery.open(MANUAL);
   const app = await rig.addEndpoint("app", { types: ["message.sent"] });
+  const mirror = await rig.addEndpoint("mirror", { types: ["message.stored", "message.deleted"] });
   rig.channel.fault("hang");
   const [, deleted] = await rig.sendMany(3, () => ({ to: "ann" }));
   await expect.poll(() => rig.channel.requests.length).toBe(1);
@@ -290,11 +291,22 @@ test.each(["restart", "crash"] as const)("the library can use the data between a
     await rig.engine.delete("shop:ann", deleted!.id);
     await rig.engine.append("shop:ann", [{ text: "A note" }]);
     await rig.engine.flush();
-    // After a clean stop, no hub holds the journal back.
-    expect((await rig.storage.firstJournalEntry()) === undefined).toBe(end === "restart");
     await rig.storage.restart();
   });
   await rig.send("ann", "3");
   await expect.poll(() => app.events("shop:ann").map(({ data }) => data.text)).toEqual(["0", "2", "3"]);
   expect(rig.channel.texts("ann")).toEqual(["0", "2", "3"]);
+  await expect
+    .poll(() => mirror.events("shop:ann"))
+    .toMatchObject([{ data: { id: deleted!.id, status: "deleted" } }, { data: { text: "A note" } }]);
+});
+
+test("a stopped hub without endpoints lets the library trim the journal", async () => {
+  const rig = await TestDelivery.open(MANUAL);
+  await rig.reached("sent", await rig.send("ann", "Hello"));
+  await rig.restart(async () => {
+    await rig.engine.append("shop:ann", [{ text: "A note" }]);
+    await rig.engine.flush();
+    expect(await rig.storage.firstJournalEntry()).toBeUndefined();
+  });
 });

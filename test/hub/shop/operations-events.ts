@@ -7,7 +7,7 @@ import { setCampaign } from "./sending-events.ts";
 import type { Shop } from "./shop.ts";
 import { DAY_MS, KEEP_MS } from "./site.ts";
 import { chosen, type Event, type Events } from "./step.ts";
-import { isRemoved } from "./world.ts";
+import { type Channel, type Human, isRemoved } from "./world.ts";
 
 // These events are the faults and the maintenance of the hubs, their machine and their channels.
 
@@ -80,7 +80,7 @@ const backUp: Event = async (shop) => {
 
 /**
  * A restore loses what the hub has learned since the backup, so the phone numbers of the world return to that time
- * too. Erasures, and the opt-outs that they have kept, must outlast it.
+ * too. Erasures, deletions, cancellations and opt-outs must outlast it.
  */
 const restore: Event = async (shop, step) => {
   const { world, backups, site, inbound } = shop;
@@ -89,21 +89,28 @@ const restore: Event = async (shop, step) => {
   backups.length = backups.indexOf(backup) + 1;
   await restart(shop, async () => {
     await site.restore(backup.path);
-    const { consents } = world.facts;
+    const { consents, campaigns } = world.facts;
     world.facts = structuredClone(backup.facts);
     // An opt-in since the backup may or may not be repeated.
     for (const [key, consent] of Object.entries(world.facts.consents))
       consent.isRefused &&= consents[key as keyof typeof consents]?.isRefused === true;
+    for (const [key, consent] of Object.entries(consents)) {
+      const [human, channel] = key.split(" ") as [Human, Channel];
+      // The model cannot tell whether the hub still connects an address that the restore has taken back.
+      const address = world.addressOf(human, channel);
+      if (consent.isRefused && consent.addresses.includes(address))
+        world.facts.consents[`${human} ${channel}`] = { ...consent, addresses: [address] };
+    }
     for (const [name, state] of Object.entries(world.facts.campaigns))
-      if (state === "active") world.facts.campaigns[name] = "paused";
+      if (state !== "cancelled") world.facts.campaigns[name] = campaigns[name] === "cancelled" ? "cancelled" : "paused";
     for (const webhook of inbound.webhooks.slice(backup.webhooks))
       if (webhook.channel === "whatsapp" || webhook.state !== "confirmed") webhook.state = "void";
     for (const note of world.notes.values()) {
       const saved = backup.notes.get(note.mark);
-      if (note.state !== "erased") Object.assign(note, { state: saved?.state ?? "optional", place: saved?.place });
+      if (note.state === "deleted") note.place = saved?.place;
+      else if (note.state !== "erased") Object.assign(note, { state: saved?.state ?? "optional", place: saved?.place });
       else note.place = saved?.place !== undefined && note.isInGroup ? saved.place : undefined;
-      if (note.outgoing !== undefined)
-        Object.assign(note.outgoing, { mayRepeat: true, wasRestored: true, isCancelled: saved?.outgoing?.isCancelled });
+      if (note.outgoing !== undefined) Object.assign(note.outgoing, { mayRepeat: true, wasRestored: true });
     }
     allowExpiry(shop);
   });

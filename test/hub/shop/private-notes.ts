@@ -19,7 +19,7 @@ interface Written {
   readonly historyId: string | undefined;
   readonly timeMs: number;
   readonly step: number;
-  /** The step that deleted it, which a restore can take back. */
+  /** The step that deleted it. */
   deletedAt?: number | undefined;
   /** An erasure has removed it, or a restore has lost it. */
   isGone?: true;
@@ -140,7 +140,6 @@ export async function checkNotes(shop: Shop): Promise<void> {
     const { mark, person, historyId } = note;
     const hasHistory = people.items.some((info) => info.historyId === historyId) || isListed(people.missing, person);
     if (note.step > restoredStep || (isErasure && !hasHistory)) note.isGone = true;
-    if ((note.deletedAt ?? 0) > restoredStep) note.deletedAt = undefined;
     const found = items.filter(({ text }) => text === mark);
     const isRemoved = (note.isGone ?? note.deletedAt) !== undefined;
     const mayBeMissing = isRemoved || note.isUncertain || note.timeMs < machine.channelMs + SKEW_MS - KEEP_MS;

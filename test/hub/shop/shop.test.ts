@@ -40,7 +40,7 @@ test.each([
   return expectPromisesKept(events.map((event) => ({ event, human: "ann", channel: "sms", choice: 0 })));
 });
 
-test("a private note is shown to nobody, and outlasts a restore but no erasure", () => {
+test("a private note is shown to nobody, and no restore brings it back", () => {
   const events = ["write", "write a private note", "look for private notes", "bot's turn", "backup"];
   events.push("delete a private note", "restore", "erase", "restore", "write");
   return expectPromisesKept(events.map((event) => ({ event, human: "ann", channel: "sms", choice: 1 })));
