@@ -56,15 +56,17 @@ export async function* rowsDespiteCompaction(store: KeyValueStore, prefix: strin
     return row.lease === undefined;
   };
   const watch = async (): Promise<void> => {
-    for await (const { value, previous } of changes)
-      if (previous !== undefined && take(previous)) replaced.push(previous);
-      // The store omits the earlier value of a change that is compacted already.
-      else if (previous === undefined && value?.version !== 1) return;
+    for await (const { key, value, previous } of changes) {
+      if (value?.version === 1) continue;
+      // The store omits the earlier value of a change that is compacted already. Reading it then raises the error.
+      const earlier = previous === undefined ? await store.list({ key }, { revision }) : [previous];
+      replaced.push(...earlier.filter(take));
+    }
   };
   const failure = watch().catch((error: unknown) => error as Error);
   for await (const rows of batchesBelow(store, prefix, false)) yield* [...rows.filter(take), ...replaced.splice(0)];
   const error = await failure;
-  if (found.size < count) throw error ?? new ConcordError("CONCORD_COMPACTED", "A compaction has overtaken the watch");
+  if (found.size < count) throw error ?? new ConcordError("CONCORD_UNHEALTHY", "The store ended a watch. Try again");
   yield* replaced;
 }
 

@@ -287,8 +287,11 @@ export async function deleteMessage(person: Person, id: string, isByPerson = fal
   const row = await findRow(person, id);
   if (row === undefined || !isOfMessage(row)) throw unknownMessage(id);
   if (isByPerson) checkNotOfChannel(messageOf(row), "delete");
-  // A crash may have come between the first request and its record.
-  if (!hasContent(row)) return person.withdraw({ type: "deletion", positions: [row.position] });
+  if (!hasContent(row)) {
+    // A crash may have come between the first request and its record.
+    person.withdraw({ type: "deletion", positions: [row.position] });
+    return;
+  }
   const { stored, rows = [] } = (await versionsBehind(person, row)) ?? {};
   // The message goes last, so that a request which a crash has cut short can be repeated.
   for (const version of rows) commitDeletion(person, version);

@@ -115,6 +115,7 @@ const HISTORY: readonly Module[] = [
       ...["archive", "file-names", "point-in-time", "restore", "shipper", "shipper-options", "snapshot-file"].map(
         (name) => `node/backup/${name}.ts`,
       ),
+      "node/backup/ancestry.ts",
       "node/storage/data-directory.ts",
     ],
     packages: [ANY],
