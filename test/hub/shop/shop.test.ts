@@ -46,6 +46,12 @@ test("a private note is shown to nobody, and no restore brings it back", () => {
   return expectPromisesKept(events.map((event) => ({ event, human: "ann", channel: "sms", choice: 1 })));
 });
 
+test("a restore undoes no deletion, cancellation or opt-out", () => {
+  const events = ["write", "schedule", "backup", "cancel a message", "delete a message", "opt out", "restore"];
+  events.push("hours pass", "campaign");
+  return expectPromisesKept(events.map((event) => ({ event, human: "ann", channel: "sms", choice: 0 })));
+});
+
 test("visitors who share a browser get nothing of each other", () =>
   expectPromisesKept(
     upTo(sized(3, 40)).map((choice) => ({ event: "share a browser", human: "ann", channel: "web", choice })),
