@@ -2,11 +2,12 @@ import { mapInParallel } from "../../../common/concurrency.ts";
 import type { Folder } from "../../../common/objects/location.ts";
 import { predecessorIn } from "../../../node/backup/ancestry.ts";
 import { archivesIn } from "../../../node/backup/archive.ts";
+import { stateAt } from "../../../node/backup/owner.ts";
 import { mirrorOf, SHIPPED } from "./layout.ts";
 
 /**
- * Deletes the copies that were in the target when this cluster's backup began, once nothing has written to them for
- * `quietMs` since then. Erasures do not reach them. Returns the ids of the deleted copies.
+ * Deletes the copies that this cluster was restored from, because erasures do not reach them. A copy stays if it has a
+ * write that the restore lacked, or if its hub has been silent for less than `quietMs`. Returns the deleted copies' ids.
  */
 export async function deleteReplaced(
   root: Folder,
@@ -16,7 +17,11 @@ export async function deleteReplaced(
 ): Promise<string[]> {
   const archives = await archivesIn(shipped);
   const own = archives.find((each) => each.clusterId === clusterId);
-  const replaced = archives.flatMap(({ clusterId: id, end }) => {
+  const snapshot = own?.snapshots.at(-1);
+  if (snapshot === undefined || archives.length === 1) return [];
+  const origins = (await stateAt(shipped.location(snapshot.name)))?.cluster.origins ?? [];
+  const replaced = archives.flatMap(({ clusterId: id, end, revisionMax }) => {
+    if (!origins.some((origin) => origin.clusterId === id && revisionMax <= origin.backupEnd)) return [];
     const lastMs = Math.max(predecessorIn(own, id)?.seenAtMs ?? Infinity, end?.timeMs ?? 0);
     return Date.now() - lastMs >= quietMs ? id : [];
   });

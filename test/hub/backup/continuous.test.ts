@@ -2,7 +2,9 @@ import { existsSync, globSync, mkdirSync, rmSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
 import { ContinuousBackup, REPLACED_MS, WAIT_MS } from "../../../hub/history/backup/continuous.ts";
+import { deleteReplaced } from "../../../hub/history/backup/replaced.ts";
 import { History } from "../../../hub/history/index.ts";
+import { openFolder } from "../../../hub/history/moving/copy.ts";
 import { temporaryPaths } from "../../support/hub/backups.ts";
 import { runHubCommand } from "../../support/hub/command.ts";
 import { startTestHub, type TestHubOptions } from "../../support/hub/hub.ts";
@@ -116,6 +118,22 @@ describe("a continuous backup", () => {
     expect(await run("restore", TARGET, `--data-dir=${at("third")}`)).toMatchObject({ status: 0, err: "" });
     await using restored = await open("third");
     expect((await restored.people()).items).toMatchObject([{ name: "ann", optedOut: true }]);
+  });
+
+  test("keeps a copy with writes that the restored hub lacks", async () => {
+    using _wait = vi.spyOn(WAIT_MS, "shutdown", "get").mockReturnValue(POLL.timeout);
+    const { at, bucket, start, run, hasFullBackup } = await site();
+    {
+      await using hub = await start("first");
+      await expect.poll(hasFullBackup).toBe(true);
+      expect(await run("restore", TARGET, `--data-dir=${at("second")}`)).toMatchObject({ status: 0 });
+      await hub.engine.append("bob", [{ text: "After the restore" }]);
+    }
+    await using hub = await start("second");
+    await expect.poll(() => hub.log.some(({ event }) => event === "shipping.full_backup_taken")).toBe(true);
+    const { clusterId } = hub.log.find(({ event }) => event === "shipping.started");
+    const [root, shipped] = [await openFolder(TARGET, bucket.env), await openFolder(`${TARGET}/store`, bucket.env)];
+    expect(await deleteReplaced(root, shipped, clusterId, -Infinity)).toEqual([]);
   });
 
   test("is verified while the hub replaces and erases files, and still shows a lost one", async () => {
