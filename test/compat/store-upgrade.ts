@@ -94,6 +94,8 @@ export async function upgradeStore(from: Release): Promise<void> {
   const isRaised = from.machineVersion < MACHINE_VERSION_MAX;
   const tooOld = { code: "CONCORD_MEMBERS_TOO_OLD", message: expect.stringContaining('"c" runs an older release') };
   if (isRaised) await expect(admin.raiseVersion()).rejects.toMatchObject(tooOld);
+  const atOlder = await today.concord(["raise-version"], { url: c.url, env: { CONCORD_TOKEN: root } });
+  if (isRaised) expect(atOlder.err).toContain(tooOld.code);
   await install(today, [c], writers);
   await writers.endPhase("second upgrade");
 

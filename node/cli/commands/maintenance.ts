@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { memberId, membersOf } from "../../client/members.ts";
 import type { AlarmsAnswer } from "../../contract/admin.ts";
 import { ConcordError } from "../../../common/errors.ts";
+import { MACHINE_VERSION_MAX } from "../../machine/versions.ts";
 import { addConfirmOptions, confirm, type ConfirmFlags, type Plan, unlessDenied } from "../confirm.ts";
 import {
   addClientOptions,
@@ -47,8 +48,16 @@ export function registerMaintenance(program: Command, io: CommandIo, setStatus: 
       const response = await atAnyEndpoint(options, loadAdminClient, (admin) => admin.raiseVersion(), {
         repeatable: true,
       });
+      if (response.machineVersion < MACHINE_VERSION_MAX) await requireOneRelease(response.machineVersion, options);
       print(io, options.output, response, () => `OK, the machine version is ${response.machineVersion}\n`);
     });
+}
+
+/** A member that is not upgraded yet knows no higher version than its own, and so reports success. */
+async function requireOneRelease(machineVersion: number, options: ClientOptions): Promise<void> {
+  const mixed = (await clusterHealth(options)).health.findings.find(({ code }) => code === "versions");
+  if (mixed !== undefined)
+    throw new ConcordError("CONCORD_MEMBERS_TOO_OLD", `${mixed.message}. The machine version is ${machineVersion}`);
 }
 
 async function compactionPlan(revision: number, options: ClientOptions): Promise<Plan> {
