@@ -19,7 +19,7 @@ import { Credentials } from "./credentials.ts";
 import { lacking, unauthenticated } from "./denials.ts";
 import { type Identity, identityOf } from "./identity.ts";
 import { KeyRefresh } from "./key-refresh.ts";
-import { Observations } from "./observations.ts";
+import { LIST_OBSERVATIONS, Observations } from "./observations.ts";
 import { tenantFull } from "./tenant-full.ts";
 import { limitedOwners, RequestRates, TokenUses } from "./usage.ts";
 import { isOfCluster, limitedRoleOf, rejectionWithoutUsers } from "./without-users.ts";
@@ -249,7 +249,7 @@ export class Authorizer {
     if (rejection !== undefined) return { ...ALLOWED, rejection, missing: accesses[0] };
     if (state === undefined || (state.access.mode === "off" && principal.token === undefined)) return ALLOWED;
     const { actor, user, permissions, missing } = this.#checkByUsers(state, principal, accesses);
-    if (state.access.mode === "observe" && missing !== undefined) {
+    if (state.access.mode === "observe" && missing !== undefined && accesses !== LIST_OBSERVATIONS) {
       const name = user?.name ?? (principal.kind === "client" ? principal.name : "");
       const all = accesses.filter((each) => permissions === undefined || !state.permits(permissions, each));
       this.observations.wouldDeny(name, principal, missing.type, all);

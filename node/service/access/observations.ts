@@ -16,6 +16,9 @@ const SEPARATORS = [0x2f, 0x3a];
 /** Backups and changes of the cluster are not among these: they often run as scheduled jobs. */
 const ADMINISTRATION: readonly Observation["operation"][] = ["status", "monitor", "access", "audit", "root"];
 
+/** Reading the list adds nothing to it. The command line asks every member, and has a login for only some of them. */
+export const LIST_OBSERVATIONS: readonly Access[] = [{ type: "access" }];
+
 export interface MissingPermission extends KeyRange {
   readonly verbs: readonly Verb[];
 }

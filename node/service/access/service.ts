@@ -24,7 +24,7 @@ import type { Authorizer, Identity } from "./authorizer.ts";
 import { notFound, putting, withConsequences, withoutImpliedSettings } from "./changes.ts";
 import { denied } from "./denials.ts";
 import { hasRootCredential } from "./lockout.ts";
-import type { Observation } from "./observations.ts";
+import { LIST_OBSERVATIONS, type Observation } from "./observations.ts";
 import type { PasswordChecks } from "./password-checks.ts";
 import { tenantView } from "./tenant-view.ts";
 
@@ -164,8 +164,8 @@ export class AccessService {
 
   /** Returns the requests that this member would have denied, as recorded in observe mode. */
   async observations(principal: Principal): Promise<readonly Observation[]> {
-    await this.#authorizer.authorize(principal, MANAGE);
-    const identity = this.#authorizer.recheck(principal, MANAGE);
+    await this.#authorizer.authorize(principal, LIST_OBSERVATIONS);
+    const identity = this.#authorizer.recheck(principal, LIST_OBSERVATIONS);
     if (this.#limitedPermissionsOf(identity) !== undefined) this.#rejectBeyondTenant(principal, identity);
     return this.#authorizer.observations.list();
   }

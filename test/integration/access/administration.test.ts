@@ -91,6 +91,8 @@ describe("enabling auth", () => {
 
   test("lists the denials that any member has recorded, and prompts for confirmation", async () => {
     await ok("auth observe");
+    // A stored login is not sent to the other members, so the command reads their lists without a credential.
+    expect(await statusOf("GET /admin/v1/auth/observations", undefined, { token: "" })).toBe(200);
     expect(await ok("auth status")).toContain("No member has seen");
     await rest("GET /admin/v1/auth", undefined, { member: 2 });
     expect(await statusOf("PUT /api/v1/kv/a", "1", { token: "", member: 2 })).toBe(200);
