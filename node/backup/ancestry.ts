@@ -6,6 +6,7 @@ import { type ClusterState, retiredIdsOf } from "../machine/tables/members.ts";
 import type { Archive } from "./archive.ts";
 import { afterName, namedMs, type Point, type Predecessor } from "./file-names.ts";
 import { writeJsonFile } from "./json-file.ts";
+import { stateAt } from "./owner.ts";
 
 /** A new backup records the ends of this many earlier ones. */
 const PREDECESSORS_MAX = 8;
@@ -34,6 +35,16 @@ export async function recordPredecessors(folder: Folder, clusterId: string, othe
 /** Returns what a backup has recorded of another one when it began. */
 export const predecessorIn = (archive: Archive | undefined, clusterId: string): Predecessor | undefined =>
   archive?.notes.filter((note) => note.type === "after").find((note) => note.clusterId === clusterId);
+
+/** Returns those of the other backups that a cluster was restored from, and that have no later writes. */
+export async function includedIn(folder: Folder, archive: Archive, others: readonly Archive[]): Promise<Archive[]> {
+  const snapshot = archive.snapshots.at(-1);
+  if (snapshot === undefined || others.length === 0) return [];
+  const origins = (await stateAt(folder.location(snapshot.name)))?.cluster.origins ?? [];
+  return others.filter(({ clusterId, revisionMax }) =>
+    origins.some((origin) => origin.clusterId === clusterId && revisionMax <= origin.backupEnd),
+  );
+}
 
 /** Returns how a cluster relates to the others. Backups of releases up to 0.5.0 record only its ancestors. */
 export function relationsOf(cluster: ClusterFacts, all: readonly ClusterFacts[]): Relations {

@@ -1,8 +1,7 @@
 import { mapInParallel } from "../../../common/concurrency.ts";
 import type { Folder } from "../../../common/objects/location.ts";
-import { predecessorIn } from "../../../node/backup/ancestry.ts";
+import { includedIn, predecessorIn } from "../../../node/backup/ancestry.ts";
 import { archivesIn } from "../../../node/backup/archive.ts";
-import { stateAt } from "../../../node/backup/owner.ts";
 import { mirrorOf, SHIPPED } from "./layout.ts";
 
 /**
@@ -17,11 +16,9 @@ export async function deleteReplaced(
 ): Promise<string[]> {
   const archives = await archivesIn(shipped);
   const own = archives.find((each) => each.clusterId === clusterId);
-  const snapshot = own?.snapshots.at(-1);
-  if (snapshot === undefined || archives.length === 1) return [];
-  const origins = (await stateAt(shipped.location(snapshot.name)))?.cluster.origins ?? [];
-  const replaced = archives.flatMap(({ clusterId: id, end, revisionMax }) => {
-    if (!origins.some((origin) => origin.clusterId === id && revisionMax <= origin.backupEnd)) return [];
+  if (own === undefined) return [];
+  const others = archives.filter((each) => each !== own);
+  const replaced = (await includedIn(shipped, own, others)).flatMap(({ clusterId: id, end }) => {
     const lastMs = Math.max(predecessorIn(own, id)?.seenAtMs ?? Infinity, end?.timeMs ?? 0);
     return Date.now() - lastMs >= quietMs ? id : [];
   });

@@ -131,7 +131,8 @@ describe("a continuous backup", () => {
     }
     await using hub = await start("second");
     await expect.poll(() => hub.log.some(({ event }) => event === "shipping.full_backup_taken")).toBe(true);
-    const { clusterId } = hub.log.find(({ event }) => event === "shipping.started");
+    const clusterId = String(hub.log.find(({ event }) => event === "shipping.started")?.["clusterId"]);
+    expect([...bucket.objects.keys()].some((key) => key.startsWith(`hub/store/${clusterId}/`))).toBe(true);
     const [root, shipped] = [await openFolder(TARGET, bucket.env), await openFolder(`${TARGET}/store`, bucket.env)];
     expect(await deleteReplaced(root, shipped, clusterId, -Infinity)).toEqual([]);
   });
