@@ -90,7 +90,7 @@ export const ERROR_TABLE = {
   /** A precondition of the request (If-Match, If-None-Match) does not hold. */
   CONCORD_CONDITION_FAILED: failed("the condition of the request does not hold", 412, 9),
   /** A filter or a sort exceeded a limit for some keys, and the request did not accept a partial result. */
-  CONCORD_ROWS_UNREAD: failed("some keys are too large for the filter or the sort", 422, 9),
+  CONCORD_ROWS_UNREAD: failed("some keys are too large for the filter or the sort", 400, 9),
   /** Only the library raises this, when it validates a value that it has read. */
   CONCORD_VALUE_INVALID: failed("the stored value is not JSON, or does not match the schema", 500, 9),
   /** Concerns a file that a command reads or writes, not a member's data. */

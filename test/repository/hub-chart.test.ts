@@ -529,6 +529,13 @@ describe.skipIf(helm === undefined)("the chart", () => {
     expect(() => objects("accounts.a.type=any", `accounts.a.${name}=plain`)).toThrow("Put it into a Secret");
   });
 
+  it("omits an endpoint's empty list of conversations, which the hub would reject", () => {
+    const endpoint = { url: "https://example.com", secret: ref("a", "b"), conversations: [] };
+    const text = configText(new Objects(render(`--set-json=endpoints=${JSON.stringify({ a: endpoint })}`)));
+    expect(text).toContain("https://example.com");
+    expect(text).not.toContain("conversations");
+  });
+
   it.each([
     ["image.tag=0.6.0-fb4a86f", "version 0.6.0, which rejects the flags of this chart.* helm rollback"],
     ["replicaCount=2", "Several hubs cannot share a history on a volume"],

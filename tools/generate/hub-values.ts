@@ -34,7 +34,12 @@ const Account = Type.Object(
     additionalProperties: { properties: { secretKeyRef: SecretKeyRef } },
   },
 );
-const Endpoint = Type.Object({ ...EndpointRequest.properties, url: Text, secret: Text }, CLOSED);
+/** In a chart's values, an empty list means that nothing is set, so the template omits it. */
+const conversations = { ...EndpointRequest.properties.conversations, minItems: undefined };
+const Endpoint = Type.Object(
+  { ...EndpointRequest.properties, conversations: Type.Optional(conversations), url: Text, secret: Text },
+  CLOSED,
+);
 
 /** No pattern matches `data/`, where the hub keeps its journal and people's keys. */
 const Permission = Type.Object(

@@ -4,6 +4,9 @@ secretKeyRef becomes the path at which the Deployment mounts that key.
 */}}
 {{- define "concord-hub.config" -}}
 {{- $file := deepCopy (dict "accounts" (default (dict) .Values.accounts) "endpoints" (default (dict) .Values.endpoints)) }}
+{{- range $file.endpoints }}
+  {{- if not .conversations }}{{ $_ := unset . "conversations" }}{{ end }}
+{{- end }}
 {{- $secrets := dict }}
 {{- range $section, $entries := $file }}
   {{- range $name, $entry := $entries }}

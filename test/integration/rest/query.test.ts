@@ -88,9 +88,9 @@ describe("queries over REST", () => {
       return await fetch(url, { headers: { "Last-Event-ID": lastId } });
     };
     const resumed = await fetch(url, { headers: { "Last-Event-ID": String(start) } });
-    expect(resumed.status).toBe(others === 0 ? 422 : 200);
+    expect(resumed.status).toBe(others === 0 ? 400 : 200);
     for (const response of [await reconnect(live), resumed.ok ? await reconnect(resumed) : resumed]) {
-      expect(response.status).toBe(422);
+      expect(response.status).toBe(400);
       expect(await response.json()).toMatchObject({
         type: "urn:concord:error:CONCORD_ROWS_UNREAD",
         // Clients of 0.6.0 take a response with an unknown code for that of a proxy, and would connect again.
