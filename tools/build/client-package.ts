@@ -2,7 +2,7 @@
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "./bundle.ts";
-import { copyDeclarations, copyName } from "./declarations.ts";
+import { bundleDeclarations } from "./declarations.ts";
 import { buildExports } from "./library.ts";
 import { licenceNotices, packageFolders } from "./licences.ts";
 
@@ -30,18 +30,18 @@ function manifest(): object {
     type: "module",
     engines: { node: ">=26" },
     exports: {
-      ".": { types: `./types/${copyName(TYPES.client)}`, default: "./client.js" },
-      "./hub": { types: `./types/${copyName(TYPES.hub)}`, node: "./hub.js", default: "./hub.browser.js" },
-      "./chat": { types: `./types/${copyName(TYPES.chat)}`, default: "./chat.js" },
-      "./keyv": { types: `./types/${copyName(TYPES.keyv)}`, default: "./keyv.js" },
-      "./openfeature": { types: `./types/${copyName(TYPES.openfeature)}`, default: "./openfeature.js" },
+      ".": { types: "./types/client.d.ts", default: "./client.js" },
+      "./hub": { types: "./types/hub.d.ts", node: "./hub.js", default: "./hub.browser.js" },
+      "./chat": { types: "./types/chat.d.ts", default: "./chat.js" },
+      "./keyv": { types: "./types/keyv.d.ts", default: "./keyv.js" },
+      "./openfeature": { types: "./types/openfeature.d.ts", default: "./openfeature.js" },
     },
     peerDependencies,
     peerDependenciesMeta,
   };
 }
 
-const modules = [...(await buildExports(DIRECTORY)), ...copyDeclarations(Object.values(TYPES), output("types"))];
+const modules = [...(await buildExports(DIRECTORY)), ...(await bundleDeclarations(`${DIRECTORY}/types`, TYPES))];
 writeFileSync(output("package.json"), `${JSON.stringify(manifest(), null, 2)}\n`);
 writeFileSync(output("THIRD-PARTY-NOTICES.txt"), licenceNotices(packageFolders(modules)));
 copyFileSync(join(ROOT, "LICENSE"), output("LICENSE"));
