@@ -25,6 +25,13 @@ type ClientGetOptions = Pick<GetOptions, "revision"> & ReadMode;
 
 const CLIENT_GET_OPTIONS: Names<ClientGetOptions> = { revision: true, ...READ_MODE };
 
+/** An embedded `get` needs no quorum, so its name does not suggest that a client's does. */
+function withAdvice(error: unknown): never {
+  if (!ConcordError.is(error) || error.code !== "CONCORD_NO_LEADER") throw error;
+  const message = `${error.message}. To accept a value that may be stale, pass consistency: "eventual"`;
+  throw new ConcordError(error.code, message, { details: error.details, cause: error });
+}
+
 /** A client of a cluster, connected to one member at a time. See `connect`. */
 export class Client extends KeyValueStore {
   readonly #backend: RemoteBackend;
@@ -46,12 +53,13 @@ export class Client extends KeyValueStore {
    * memory. That result is never older than a revision this client has seen, unless the cluster was rolled back since.
    */
   async get(key: Bytes, options: ClientGetOptions = {}): Promise<Row | undefined> {
-    return (await this.list({ key }, optionsOf("get", options, CLIENT_GET_OPTIONS)))[0];
+    return (await this.list({ key }, optionsOf("get", options, CLIENT_GET_OPTIONS)).catch(withAdvice))[0];
   }
 
   /** Like `get`, but returns only the value, as text. */
   async getText(key: Bytes, options: ClientGetOptions = {}): Promise<string | undefined> {
-    return (await this.listText({ key }, optionsOf("getText", options, CLIENT_GET_OPTIONS)))[0]?.value;
+    return (await this.listText({ key }, optionsOf("getText", options, CLIENT_GET_OPTIONS)).catch(withAdvice))[0]
+      ?.value;
   }
 
   /** Returns the status of the connected member. */

@@ -38,7 +38,15 @@ export {
 } from "./queue-inspection.ts";
 export type { Job, JobHandler, WorkOptions } from "./queue-worker.ts";
 export type { SchemaIssue, SchemaOption, StandardSchema, TypeBoxValidator } from "./schema.ts";
-export type { CountOptions, GetOptions, ListOptions, Page, PageOptions, QueryOptions } from "./reads.ts";
+export type {
+  CountOptions,
+  GetOptions,
+  ListOptions,
+  Page,
+  PageOptions,
+  QueryOptions,
+  KeyReadOptions,
+} from "./reads.ts";
 export type { CutOption, ReadMode, WriteOptions } from "./settings.ts";
 export type { Updated, UpdateOptions, Updater } from "./update.ts";
 export type { Watching, WatchOptions } from "./watching.ts";

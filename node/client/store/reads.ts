@@ -8,7 +8,7 @@ import { flagOf, type Names, oneOf, optionsOf, textOf, unexpected } from "./chec
 import { getOf, keyRange, RANGE_OPTIONS, type RangeOptions, type Selection } from "./operations.ts";
 import { despiteCompaction, FIRST_PAGE } from "./pages.ts";
 import { Row } from "./row.ts";
-import { type CutOption, READ_MODE, type ReadMode, readOptions } from "./settings.ts";
+import { type CutOption, READ_MODE, READ_OPTIONS, type ReadMode, readOptions } from "./settings.ts";
 import { type PartialOption, type Path, type WhereOption, whereText } from "./where.ts";
 import { fromBase64, toBase64Url } from "../../../common/base64.ts";
 
@@ -17,6 +17,8 @@ export interface GetOptions extends RequestOptions, Pick<RangeOptions, "revision
   /** Allows a stale result, which is the only kind that a synchronous read can have. */
   readonly consistency?: "eventual";
 }
+
+export interface KeyReadOptions extends ReadMode, CutOption, Pick<RangeOptions, "revision"> {}
 
 export interface ListOptions extends ReadMode, RangeOptions, CutOption {}
 
@@ -69,6 +71,7 @@ export interface Page<R = Row> {
 }
 
 const GET_OPTIONS: Names<GetOptions> = { revision: true, consistency: true, ...REQUEST_OPTIONS };
+export const KEY_READ_OPTIONS: Names<KeyReadOptions> = { revision: true, ...READ_OPTIONS };
 export const QUERY_OPTIONS: Names<QueryOptions> = {
   ...RANGE_OPTIONS,
   where: true,

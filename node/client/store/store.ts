@@ -30,24 +30,19 @@ import {
   type CountOptions,
   countRows,
   type GetOptions,
+  KEY_READ_OPTIONS,
   type Page,
   PAGE_OPTIONS,
   type PageOptions,
   QUERY_OPTIONS,
   type QueryOptions,
   readAll,
+  type KeyReadOptions,
   readPage,
 } from "./reads.ts";
 import type { Row } from "./row.ts";
 import type { SchemaOption, StandardSchema } from "./schema.ts";
-import {
-  type CutOption,
-  READ_OPTIONS,
-  type ReadMode,
-  WRITE_OPTIONS,
-  type WriteOptions,
-  writeOptions,
-} from "./settings.ts";
+import { WRITE_OPTIONS, type WriteOptions, writeOptions } from "./settings.ts";
 import { listText, pageText, readText, type TextRow } from "./text-reads.ts";
 import { type Transaction, txn } from "./transaction.ts";
 import { update, type Updated, type UpdateOptions, type Updater } from "./update.ts";
@@ -86,8 +81,8 @@ export abstract class KeyValueStore implements AsyncDisposable {
   abstract get(key: Bytes, options?: GetOptions): Row | undefined | Promise<Row | undefined>;
 
   /** Reads one key, by default linearizably. It then sees every write acknowledged before this call. */
-  async read(key: Bytes, options: ReadMode & CutOption = {}): Promise<Row | undefined> {
-    return (await readPage(this.#backend, { key }, optionsOf("read", options, READ_OPTIONS))).rows[0];
+  async read(key: Bytes, options: KeyReadOptions = {}): Promise<Row | undefined> {
+    return (await readPage(this.#backend, { key }, optionsOf("read", options, KEY_READ_OPTIONS))).rows[0];
   }
 
   /** Reads many keys, by default linearizably and in byte order of their keys. */
@@ -107,7 +102,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
   abstract getText(key: Bytes, options?: GetOptions): string | undefined | Promise<string | undefined>;
 
   /** Like `read`, but returns only the value, as text. */
-  readText(key: Bytes, options: ReadMode & CutOption = {}): Promise<string | undefined> {
+  readText(key: Bytes, options: KeyReadOptions = {}): Promise<string | undefined> {
     return readText(this.#backend, key, options);
   }
 

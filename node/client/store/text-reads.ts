@@ -3,17 +3,18 @@ import type { StoreBackend } from "./backend.ts";
 import { type Bytes, optionsOf } from "./checks.ts";
 import type { Selection } from "./operations.ts";
 import {
+  KEY_READ_OPTIONS,
   type Page,
   PAGE_OPTIONS,
   type PageOptions,
   QUERY_OPTIONS,
   type QueryOptions,
   readAllAs,
+  type KeyReadOptions,
   readPageAs,
   type RowForm,
 } from "./reads.ts";
 import { keyText, type Row, valueText } from "./row.ts";
-import { type CutOption, READ_OPTIONS, type ReadMode } from "./settings.ts";
 
 /** A key with its value as text, as `Row.text` decodes it. It is a plain object that holds no buffers. */
 export interface TextRow extends Pick<
@@ -28,9 +29,10 @@ const TEXT_ROWS: RowForm<TextRow> = { borrowsRows: true, rowOf: textRow };
 export async function readText(
   backend: StoreBackend,
   key: Bytes,
-  options: ReadMode & CutOption,
+  options: KeyReadOptions,
 ): Promise<string | undefined> {
-  return (await readPageAs(TEXT_ROWS, backend, { key }, optionsOf("readText", options, READ_OPTIONS))).rows[0]?.value;
+  return (await readPageAs(TEXT_ROWS, backend, { key }, optionsOf("readText", options, KEY_READ_OPTIONS))).rows[0]
+    ?.value;
 }
 
 export async function listText(backend: StoreBackend, selection: Selection, options: QueryOptions): Promise<TextRow[]> {

@@ -46,6 +46,10 @@ describe.each(STORE_APIS)("%s", (transport) => {
       texts.push(await store.getText(key));
       await store.put(key, "two");
       texts.push(await store.getText(key), await store.getText(key, { revision }));
+      expect([await store.readText(key, { revision }), (await store.read(key, { revision }))?.text()]).toEqual([
+        "one",
+        "one",
+      ]);
       await store.compact((await store.delete(key)).revision);
       texts.push(await store.getText(key), await store.readText(key));
       expect(texts).toEqual([undefined, "one", "two", "one", undefined, undefined]);

@@ -47,6 +47,9 @@ test("a write and a read both fail definitively, and name the missing members", 
     const expected = { code: "CONCORD_NO_LEADER", message: MISSING, retryable: true, outcome: "failed" };
     await expect.poll(() => client.put("a", "1").catch((error: unknown) => error)).toMatchObject(expected);
     await expect.poll(() => client.list({ key: "a" }).catch((error: unknown) => error)).toMatchObject(expected);
+    const message = `${MISSING}. To accept a value that may be stale, pass consistency: "eventual"`;
+    await expect.poll(() => client.get("a").catch((error: unknown) => error)).toMatchObject({ ...expected, message });
+    expect(await client.getText("a", { consistency: "eventual" })).toBeUndefined();
   }
   const argv = ["txn", "--timeout=1500"];
   const stdin = Buffer.from('{"success":[{"put":{"keyText":"a","valueText":"1"}}]}');
