@@ -1,5 +1,4 @@
 import { ConcordError } from "../../node/client/index.ts";
-import { NOBODY } from "../../node/contract/nobody.ts";
 import { secretData } from "../observe/object-info.ts";
 import type { PodObject, SecretObject } from "../observe/shapes.ts";
 import type {
@@ -16,7 +15,6 @@ import type {
   PromoteAction,
   RaiseVersionAction,
   RemoveMemberAction,
-  SetAuthAction,
   TransferLeadershipAction,
 } from "../plan/actions.ts";
 import { clientSecretName } from "../resources/names.ts";
@@ -38,6 +36,7 @@ import {
 import { createJob } from "./create-job.ts";
 import { executeGrantBootstrap } from "./grant-bootstrap.ts";
 import { executeAdopt, executeSetVolumeOwners } from "./adopt.ts";
+import { executeSetAuth } from "./set-auth.ts";
 import { readCa, writeSecret } from "./secret-write.ts";
 
 const CLIENT_SECRET_KEYS = ["ca.crt", "tls.crt", "tls.key"];
@@ -160,23 +159,6 @@ async function executeCompact(context: ActionContext, { leader, revision }: Comp
 async function executeDisarmAlarms(context: ActionContext, { leader }: DisarmAlarmsAction): Promise<void> {
   const admin = await openLeader(context, leader);
   await admin.disarm("", { signal: context.signal });
-}
-
-async function executeSetAuth(context: ActionContext, { leader, from, auth }: SetAuthAction): Promise<void> {
-  const { signal } = context;
-  await readLiveCluster(context);
-  const { access } = await openLeader(context, leader);
-  const { mode } = await access.auth({ signal });
-  if (mode !== from) throw new StaleObservationError(`The auth mode was changed to ${mode} concurrently`);
-  try {
-    // Members of 0.6.0 would create a missing fallback user with access to all keys.
-    if (auth.certificates.user === NOBODY) await access.putUser(NOBODY, { roles: [], disabled: true }, { signal });
-    await access.setAuth(auth, { signal });
-  } catch (error) {
-    if (ConcordError.is(error) && !error.retryable && error.outcome !== "unknown")
-      context.lastApplied.recordAuthRejection(context.clusterKey, auth, error.message);
-    throw error;
-  }
 }
 
 async function executeDeleteObject(context: ActionContext, action: DeleteObjectAction): Promise<void> {

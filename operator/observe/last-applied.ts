@@ -29,6 +29,8 @@ const RETRY_MS = 60_000;
  * two seconds. A restart loses this memory, which costs one no-op apply per object.
  */
 export class LastAppliedMemory {
+  /** Maps the key of a cluster to the cluster ID under which the user of its client Secret was created. */
+  readonly clientUsers = new Map<string, string | undefined>();
   readonly #entries = new Map<string, Remembered>();
   readonly #rejected = new Map<string, Rejected>();
   readonly #conflicts: FieldConflicts;
@@ -102,6 +104,7 @@ export class LastAppliedMemory {
   /** Drops everything that belongs to one cluster. */
   forget(clusterKey: string): void {
     this.#conflicts.forget(clusterKey);
+    this.clientUsers.delete(clusterKey);
     for (const memory of [this.#entries, this.#rejected])
       for (const [key, entry] of memory) if (entry.clusterKey === clusterKey) memory.delete(key);
   }

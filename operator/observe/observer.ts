@@ -168,6 +168,7 @@ export class Observer {
       clientCopies,
       reports,
       rejections: lastApplied.rejections(objectKey(info.namespace, info.name)),
+      clientUserCreatedIn: lastApplied.clientUsers.get(objectKey(info.namespace, info.name)),
       pending,
       configurationHash: createHash("sha256")
         .update(configurationText(supportedSpec({ ...workload, volumeClaims })))

@@ -86,7 +86,7 @@ test("members of 0.6.0 keep their fallback until the spec decides, and can then 
   expect(healthOf(three({}, old))).toMatchObject({ status: "False", reason: "UnknownCertificatesAllowed" });
   expect(healthOf(three({ access: { unknownCertificates: "Allow" } }, old))?.status).toBe("True");
   const auth = { mode: "on", certificates: { user: NOBODY, optional: true } } as const;
-  expect(decision(three(reject, old))).toHaveProperty("auth", auth);
+  expect(decision(three(reject, old))).toMatchObject({ auth, formerFallback: "demo-client" });
   expect([decision(three(reject, { ...old, auth })), healthOf(three({}, { ...old, auth }))?.status]).toEqual([
     undefined,
     "True",
@@ -132,4 +132,19 @@ test("an operation raises the machine version once all members support it", () =
   expect(JSON.stringify(plan(ordered(three({}, withUsers("off"))), NOW).operations)).toContain(
     "The machine version is 2",
   );
+});
+
+test("a cluster that is restored from one that rejects unknown certificates first gets the user of its own", () => {
+  const auth = { mode: "on", certificates: { user: NOBODY, optional: true }, unknownNames: [] } as const;
+  const report = { ...withUsers("on"), auth };
+  const restored = three({ bootstrap: { restore: { backupRef: { name: "other" } } } }, report);
+  const certificates = { user: "demo-client", optional: true, rejectUnknown: true };
+  expect(decision(restored)).toHaveProperty("auth", { mode: "on", certificates });
+  const { status } = plan(restored, NOW);
+  expect([status.access, conditionOf(status.conditions, "Ready")?.status]).toEqual([undefined, "False"]);
+
+  const created = { ...restored, clientUserCreatedIn: status.clusterID };
+  const restarted = { ...restored, cluster: { ...restored.cluster, status: plan(created, NOW).status } };
+  expect(restarted.cluster.status.access).toEqual({ mode: "On", unknownCertificates: "Reject" });
+  expect([created, restarted, three({}, report)].map(decision)).toEqual([undefined, undefined, undefined]);
 });

@@ -23,8 +23,22 @@ const TOO_OLD =
 
 export const hasFallback = (auth: AuthSettings | undefined): boolean => (auth?.certificates.user ?? NOBODY) !== NOBODY;
 
-export function accessStatus({ observed, leader }: View): AccessStatus | undefined {
-  if (leader === undefined) return observed.cluster.status.access;
+/**
+ * Returns whether the user of the client Secret still has to be created. A backup of a cluster with another name lacks
+ * it, and may reject unknown certificates. The first `status.access` records that this has been done.
+ */
+function awaitsClientUser({ observed, leader, clusterId }: View): boolean {
+  const { spec, status } = observed.cluster;
+  const auth = leader?.report.auth;
+  const isRestored =
+    status.renewal === undefined ? spec.bootstrap?.restore !== undefined : status.renewal.survivor === undefined;
+  const rejects = auth?.certificates.user === NOBODY && auth.unknownNames !== undefined;
+  return isRestored && rejects && status.access === undefined && observed.clientUserCreatedIn !== clusterId;
+}
+
+export function accessStatus(view: View): AccessStatus | undefined {
+  const { observed, leader } = view;
+  if (leader === undefined || awaitsClientUser(view)) return observed.cluster.status.access;
   const { auth } = leader.report;
   const mode = SPEC_MODE[auth?.mode ?? "off"];
   if (mode === "Off") return { mode };
@@ -70,8 +84,10 @@ export function accessStep(view: View, leader: ConfirmedLeader, isUpdating: bool
   const optional = isTokenEnough(cluster.spec);
   const unknown = mode === "off" ? undefined : cluster.spec.access?.unknownCertificates;
   const changesFallback = unknown !== undefined && hasFallback(present) !== (unknown === "Allow");
-  if (mode === from && !changesFallback && (mode !== "on" || present?.certificates.optional === optional))
-    return undefined;
+  const isUnchanged =
+    mode === from && !changesFallback && (mode !== "on" || present?.certificates.optional === optional);
+  const awaitsUser = awaitsClientUser(view);
+  if (isUnchanged && !awaitsUser) return undefined;
   // Older pods may accept clients without a certificate, and only auth keeps those clients from the keys.
   if (isUpdating && from === "on" && mode !== "on") return undefined;
   if (present === undefined) return blocked(REASON, "SupportedVersion", TOO_OLD, { terminal: true });
@@ -80,13 +96,13 @@ export function accessStep(view: View, leader: ConfirmedLeader, isUpdating: bool
   // Certificates keep the permissions that they had without auth. This happens only once, because deleting their user
   // is a deliberate way to revoke them.
   const isFirstTime = from !== "on" && mode !== "off" && present.certificates.user === undefined;
-  const createsUser = isFirstTime || (changesFallback && unknown === "Allow");
+  const createsUser = isFirstTime || awaitsUser || (changesFallback && unknown === "Allow");
   const rejecting = present.unknownNames === undefined ? { user: NOBODY } : { rejectUnknown: true };
   const auth: AuthSettings = {
     mode,
     certificates: {
       optional,
-      ...(unknown === "Reject" && rejecting),
+      ...((unknown === "Reject" || (awaitsUser && unknown === undefined)) && rejecting),
       ...(createsUser && { user: clientUserName(cluster) }),
     },
   };
@@ -99,8 +115,17 @@ export function accessStep(view: View, leader: ConfirmedLeader, isUpdating: bool
   const clients = changesFallback
     ? `${unknown === "Allow" ? "Accepting" : "Rejecting"} unknown certificates`
     : `${optional ? "Accepting" : "Rejecting"} clients that have only a token`;
-  const message = mode === from ? clients : `Setting auth to ${SPEC_MODE[mode]}`;
-  return act(REASON, message, { type: "setAuth", leader: leader.target, from, auth });
+  const change = mode === from ? clients : `Setting auth to ${SPEC_MODE[mode]}`;
+  const message = isUnchanged ? `Creating the user ${clientUserName(cluster)}` : change;
+  const formerFallback = changesFallback && unknown === "Reject" ? present.certificates.user : undefined;
+  return act(REASON, message, {
+    type: "setAuth",
+    leader: leader.target,
+    clusterId: view.clusterId,
+    from,
+    auth,
+    formerFallback,
+  });
 }
 
 /** Reports a cluster that anyone who reaches it can change. */

@@ -221,9 +221,12 @@ export interface DisarmAlarmsAction {
 export interface SetAuthAction {
   readonly type: "setAuth";
   readonly leader: MemberTarget;
+  readonly clusterId: string | undefined;
   /** The observed mode. */
   readonly from: AuthSettings["mode"];
   readonly auth: AuthSettings;
+  /** The user that unknown certificates authenticate as, if this change ends that. */
+  readonly formerFallback: string | undefined;
 }
 
 /** POST /admin/v1/raise-version on the leader. */

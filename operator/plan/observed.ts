@@ -39,6 +39,8 @@ export interface Observed {
   readonly verification: JobInfo | undefined;
   /** Rejections of the most recent writes for this cluster. */
   readonly rejections: readonly Rejection[];
+  /** The cluster ID under which this process has last created the user of the client Secret. */
+  readonly clientUserCreatedIn?: string | undefined;
   /** The operator's writes that the caches do not reflect yet. `plan` waits while there are any. */
   readonly pending: readonly PendingExpectation[];
   /** Hex SHA-256 of the reloadable configuration. */

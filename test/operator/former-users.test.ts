@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { AdminClient } from "../../node/client/index.ts";
+import { copyUser } from "../../operator/execute/set-auth.ts";
 import { removeFormerUsers } from "../../operator/execute/user.ts";
 import { userRoleName } from "../../operator/resources/names.ts";
 import { serverForEach } from "../support/server-fixture.ts";
@@ -25,4 +26,21 @@ test("a deleted ConcordUser stays without access while members of 0.6.0 would gi
   await removeFormerUsers({ access, signal, auth: { ...old, unknownNames: [] } }, () => false);
   expect((await access.users()).map(({ name }) => name)).not.toContain("web");
   expect((await access.roles()).map(({ name }) => name)).not.toContain(role);
+});
+
+test("the client Secret of a renamed cluster keeps the access that the fallback user gave it, and gains none", async () => {
+  const admin = new AdminClient(server.url);
+  onTestFinished(() => admin.close());
+  const { access } = admin;
+  const copy = (from: string) => copyUser(access, from, "copy-client", AbortSignal.timeout(60_000));
+  await access.putRole("reader", {});
+  await access.putUser("demo-client", { roles: ["reader"] });
+  await access.putUser("other-client", { roles: [] });
+
+  await copy("deleted-client");
+  expect((await access.users()).map(({ name }) => name)).not.toContain("copy-client");
+  for (const from of ["demo-client", "other-client"]) {
+    await copy(from);
+    expect(await access.user("copy-client")).toMatchObject({ roles: ["reader"], disabled: false });
+  }
 });
