@@ -110,6 +110,8 @@ test.for([
   const [data, backup, restored] = [join(folder, "data"), join(folder, "backup"), join(folder, "restored")];
   const hasCampaigns = writer !== "0.2.0";
   const meta = await started(new MockWhatsApp());
+  // A directory that this version creates has a machine version that the last release cannot read.
+  if (writer === "current") await (await openShop(reader, data, meta)).hub.stop("SIGTERM");
   const first = await openShop(writer, data, meta);
   const repair = await write(first, meta, hasCampaigns);
   await exportKeyOf(data);
