@@ -2,6 +2,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { afterEach, expect, test } from "vitest";
 import { connect } from "../../node/client/connect.ts";
+import { Machine } from "../../node/machine/machine.ts";
 import { sum } from "../support/quantile.ts";
 import { until } from "../support/wait.ts";
 import { bootstrap, type Host, hosts, LONG_TIMEOUT, restartAll, today } from "./hosts.ts";
@@ -32,7 +33,7 @@ test("a cluster of machine version 1 is upgraded, raised and given users without
   await install(today, all, writers);
   expect(await a.version()).toBe(1);
   await a.raiseVersion();
-  for (const host of all) await until(async () => (await host.version()) === 2, SLOW);
+  for (const host of all) await until(async () => (await host.version()) === Machine.versionMax, SLOW);
   await writers.endPhase("second upgrade and raise");
 
   // These are the steps in docs/secure/users.md.
