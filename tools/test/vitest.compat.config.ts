@@ -11,8 +11,12 @@ export default defineConfig({
     isolate: true,
     maxWorkers: 3,
     projects: [
-      { extends: true, test: { name: "clients", include: ["test/compat/*.test.ts"], exclude: RELEASE } },
-      { extends: true, test: { name: "release", include: RELEASE } },
+      {
+        extends: true,
+        test: { name: "clients", include: ["test/compat/*.test.ts"], exclude: RELEASE, sequence: { groupOrder: 1 } },
+      },
+      // These count failed and repeated requests, or have etcd's deadlines, so they must not stall each other's servers.
+      { extends: true, test: { name: "release", include: RELEASE, maxWorkers: 1, sequence: { groupOrder: 2 } } },
     ],
   },
 });
