@@ -99,8 +99,10 @@ export async function upgradeStore(from: Release): Promise<void> {
   await install(today, [c], writers);
   await writers.endPhase("second upgrade");
 
-  const status = await today.concord(["status"], { url: a.url, env: { CONCORD_TOKEN: root } });
-  if (isRaised) expect(status).toMatchObject({ status: 0, out: expect.stringContaining("concord raise-version") });
+  // The cluster can still be degraded just after a member has restarted.
+  const status = () => today.concord(["status"], { url: a.url, env: { CONCORD_TOKEN: root } });
+  if (isRaised)
+    await expect.poll(status).toMatchObject({ status: 0, out: expect.stringContaining("concord raise-version") });
   expect(await admin.raiseVersion()).toEqual({ machineVersion: MACHINE_VERSION_MAX });
   await writers.progress();
   await install(today, all, writers);
