@@ -20,6 +20,7 @@ export type {
   JsonEntry,
   JsonListOptions,
   JsonPutOptions,
+  JsonReadOptions,
   JsonUpdated,
   JsonView,
   JsonWatching,

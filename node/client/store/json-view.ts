@@ -5,10 +5,10 @@ import type { ConditionOptions } from "./conditions.ts";
 import { mergedText, snapshotOf, updatedText } from "./json-edits.ts";
 import type { LiveMap, LiveOptions } from "./live-map.ts";
 import type { PutOptions } from "./operations.ts";
-import { COUNT_OPTIONS, type QueryOptions } from "./reads.ts";
+import { COUNT_OPTIONS, type KeyReadOptions, type QueryOptions } from "./reads.ts";
 import type { Row, WatchedChange } from "./row.ts";
 import { documentText, JsonCodec, type SchemaOption, storedJson } from "./schema.ts";
-import { READ_MODE, type ReadMode, type WriteOptions } from "./settings.ts";
+import { READ_MODE, type WriteOptions } from "./settings.ts";
 import type { KeyValueStore } from "./store.ts";
 import type { TextRow } from "./text-reads.ts";
 import type { Updated, UpdateOptions } from "./update.ts";
@@ -44,6 +44,7 @@ export interface JsonListOptions extends Omit<QueryOptions, "keysOnly" | "valueB
   readonly onInvalid?: (error: ConcordError, row: Row) => void;
 }
 
+export type JsonReadOptions = Omit<KeyReadOptions, "valueBytesMax">;
 export type JsonPutOptions = PutOptions & ConditionOptions & WhereOption & WriteOptions;
 export type JsonWatchOptions = Omit<WatchOptions, "previous" | "valueBytesMax">;
 
@@ -69,6 +70,7 @@ export type MergePatch<T> = T extends readonly unknown[] | Date
 type RecordNull<K> = string extends K ? null : never;
 
 const contentType = "application/json";
+const READ_OPTIONS: Names<JsonReadOptions> = { revision: true, ...READ_MODE };
 const WATCH_OPTIONS: Names<JsonWatchOptions> = {
   fromRevision: true,
   only: true,
@@ -106,13 +108,13 @@ export class JsonView<T, Input = T> {
    *
    * @throws ConcordError `CONCORD_VALUE_INVALID` if the stored value is not JSON or does not match the schema.
    */
-  async get(key: string, options?: ReadMode): Promise<T | undefined> {
+  async get(key: string, options?: JsonReadOptions): Promise<T | undefined> {
     return (await this.read(key, options))?.value;
   }
 
   /** Like `get`, but also returns metadata, such as the `modRevision` that `ifRevision` needs. */
-  async read(key: string, options?: ReadMode): Promise<JsonEntry<T> | undefined> {
-    const [row] = await this.#store.listText({ key: this.#fullKey(key) }, optionsOf("read", options, READ_MODE));
+  async read(key: string, options?: JsonReadOptions): Promise<JsonEntry<T> | undefined> {
+    const [row] = await this.#store.listText({ key: this.#fullKey(key) }, optionsOf("read", options, READ_OPTIONS));
     return row === undefined ? undefined : this.#entryOf(row);
   }
 

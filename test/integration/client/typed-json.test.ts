@@ -51,6 +51,7 @@ describe.each(STORE_APIS)("%s", (transport) => {
     expect(await store.json<Flag>(flags.prefix, { schema: Flag }).get("a")).toEqual(flag);
     expect(await flags.delete("a")).toMatchObject({ deleted: 1 });
     expect(await flags.get("a")).toBeUndefined();
+    expect(await flags.get("a", { revision })).toEqual(flag);
   });
 
   test("an instance of a class is stored by its fields, unless it has none", async () => {
