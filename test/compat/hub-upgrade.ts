@@ -47,6 +47,8 @@ export async function upgradeHubs(from: Release, setup: Setup): Promise<string> 
     for (const command of [EXECUTABLE, previous]) for (const hub of run.hubs) await install(hub, command);
   });
   await load.finish({ periods: {} });
-  expect(run.findings.violations).toEqual([]);
+  // A hub that has lost its lease or could not save a handover says so, which explains a repeated call.
+  const events = run.hubs.flatMap(({ log }) => log.match(/^.*"event":"(hub|queue)\..*$/gm) ?? []);
+  expect(run.findings.violations, events.join("\n")).toEqual([]);
   return `${load.confirmedWrites} confirmed writes, 0 violations, ${JSON.stringify(run.findings.figures)}`;
 }

@@ -66,6 +66,11 @@ export class ServerProcess implements AsyncDisposable {
     return this.#child?.isRunning === true;
   }
 
+  /** What the server has printed in all its starts. */
+  get log(): string {
+    return readFileSync(this.#options.log ?? devNull, "utf8");
+  }
+
   /** Whether its port is open. A request before that would only be refused by the kernel, at a high cost in `fetch`. */
   get isListening(): boolean {
     return this.isRunning && this.#hasListened;
@@ -82,7 +87,7 @@ export class ServerProcess implements AsyncDisposable {
     const waiting = { intervalMs: 25, timeoutMs: START_MAX_MS };
     this.#hasListened = await until(() => !this.isRunning || accepts(this.port), waiting);
     await until(() => !this.isRunning || this.isReady(), waiting);
-    assert.ok(this.isRunning, `concord ${this.words[0]} exited before it was ready`);
+    if (!this.isRunning) assert.fail(`concord ${this.words[0]} exited before it was ready:\n${this.log.slice(-2000)}`);
   }
 
   /** Returns the exit status, or null if the signal ended the process. */
