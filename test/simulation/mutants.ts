@@ -414,7 +414,7 @@ export const MUTANTS: readonly Mutant[] = [
     find: "this.#handedCommit = this.#state.log.durableCommit;",
     replace: "this.#handedCommit = this.#state.log.commit;",
     why: "A member that restarts with two membership changes in its log never applies the first, and cannot campaign",
-    seed: 1009841,
+    seed: undefined,
     settings: STORM,
   },
   {

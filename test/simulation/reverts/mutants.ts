@@ -48,7 +48,7 @@ export const REVERT_MUTANTS: readonly Mutant[] = [
     find: "const differs = yield* contradicts(machine, own);",
     replace: "const differs = false;",
     why: "A snapshot overwrites the acknowledged writes of another history, which are not set aside",
-    seed: 3,
+    seed: 47,
     settings: { ...FORKS, logEntriesKept: 1, checkpointEntries: 10 },
   },
   {
