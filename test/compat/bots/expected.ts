@@ -46,7 +46,9 @@ export function expectedOutcome({ handler, library, provider }: Bot): string {
     case "filtered text":
       return isText ? HALF : final;
     case "refusal":
-      return /^AI SDK [67] as text$/.test(library) ? "No" : isText ? failed : final;
+      // The AI SDK's text includes a refusal. LangChain drops one from its stream, which leaves an empty answer.
+      if (isAiSdk && isText) return "No";
+      return isText || library === "LangChain" ? failed : final;
     case "error in the stream":
       return isAiSdk && isText ? HALF : retried;
     case "tool and text":
