@@ -20,6 +20,8 @@ test("checkpoints, compactions, hashes, snapshots and expiries cause no stall th
     `--data-dir=${temporaryFolder()}`,
     `--listen-client-urls=${url}`,
     `--listen-peer-urls=${await freeUrl()}`,
+    // As in etcd, a request may take five seconds and two election timeouts. Deleting all keys can need more.
+    "--election-timeout=50000",
   ];
   const probe = ["--import", join(import.meta.dirname, "../../tools/test/longest-step.ts")];
   await using member = Child.node([...probe, EXECUTABLE, "node", ...flags, `--max-txn-ops=${TXN_KEYS}`], { ipc: true });
