@@ -135,7 +135,7 @@ test.runIf(IS_DEEP && hasKafka()).for(["new", "restored"])(
     }
 
     await using kafka = await KafkaCluster.start();
-    const withKafka = ` --kafka=${kafka.addresses.join()}`;
+    const withKafka = ` --kafka=${kafka.addresses.join()} --kafka-replicas=1`;
     const early = await sh.start(`hub --listen=127.0.0.1:0 ${shared}${withKafka}`).exited;
     expect(early.err).toContain("Other hubs (2) run with another journal");
     await write("on the cluster");
