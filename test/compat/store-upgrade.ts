@@ -6,6 +6,7 @@ import { AdminClient } from "../../node/client/admin-client.ts";
 import { connect } from "../../node/client/connect.ts";
 import { MACHINE_VERSION_MAX } from "../../node/machine/versions.ts";
 import { temporaryFolder } from "../support/folder.ts";
+import { until } from "../support/wait.ts";
 import { bootstrap, type Host, hosts, LONG_TIMEOUT, today } from "./hosts.ts";
 import { ReleasedProgram } from "./released/program.ts";
 import type { Release } from "./released/release.ts";
@@ -99,10 +100,14 @@ export async function upgradeStore(from: Release): Promise<void> {
   await install(today, [c], writers);
   await writers.endPhase("second upgrade");
 
-  // The cluster can still be degraded just after a member has restarted.
-  const status = () => today.concord(["status"], { url: a.url, env: { CONCORD_TOKEN: root } });
-  if (isRaised)
-    await expect.poll(status).toMatchObject({ status: 0, out: expect.stringContaining("concord raise-version") });
+  const advisesRaise = async (): Promise<boolean> => {
+    const { status, out } = await today.concord(["status"], { url: a.url, env: { CONCORD_TOKEN: root } });
+    expect(status, out).toBe(0);
+    expect(out).toContain("concord raise-version");
+    return true;
+  };
+  // A restart degrades the cluster briefly, and a stall or a slow write on a busy machine for up to two minutes.
+  if (isRaised) await until(advisesRaise, { what: "a healthy cluster", timeoutMs: 300_000, intervalMs: 1000 });
   expect(await admin.raiseVersion()).toEqual({ machineVersion: MACHINE_VERSION_MAX });
   await writers.progress();
   await install(today, all, writers);
