@@ -66,7 +66,7 @@ export class ServerProcess implements AsyncDisposable {
     return this.#child?.isRunning === true;
   }
 
-  /** What the server has printed in all its starts. */
+  /** Returns the output of the server, including that of earlier starts. */
   get log(): string {
     return readFileSync(this.#options.log ?? devNull, "utf8");
   }
