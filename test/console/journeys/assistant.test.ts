@@ -285,6 +285,8 @@ test("a sign-out without a server leaves nothing in any tab, and an expired sess
   await button(page, "Sign out").click();
   await signIn(page, "Ann");
   await page.getByRole("link", { name: "Ann's secret" }).click();
+  // The chat changes only after the browser's next frame. Until then, the box belongs to the earlier chat.
+  await answered(page, "This is answer 1");
   await say(page, "Back again");
   await answered(page, "This is answer 2");
   expect(await questionsOf(assistant, "user:ann")).toEqual(["Ann's secret", "Back again"]);

@@ -71,11 +71,8 @@ export async function startAssistant(entry?: string) {
   async function tab(profile: Profile, name?: string, hash = ""): Promise<Page> {
     const page = await profile.context.newPage();
     await page.addInitScript("window.confirm = () => true; window.prompt = () => '<b>Trip</b> to Oslo'");
-    if (name !== undefined) {
-      await page.goto(url);
-      await signIn(page, name);
-    }
     await page.goto(`${url}/${hash}`);
+    if (name !== undefined) await signIn(page, name);
     return page;
   }
   return { hub, proxy, model, bot, startBot, restartServer, tab };
