@@ -9,11 +9,12 @@ import { Release } from "../compat/released/release.ts";
 import { temporaryFolder } from "../support/folder.ts";
 import { argoCd } from "./support/argo-cd.ts";
 import { TestCluster } from "./support/cluster.ts";
+import { CommandPod } from "./support/command-pod.ts";
 import { flux } from "./support/flux.ts";
 import { type GitServer, serveGit } from "./support/git-server.ts";
 import { type ChartRelease, currentOperator, type GitOpsTool } from "./support/gitops.ts";
 import { LOAD_VALUES, prepareHubLoad, startHubLoad } from "./support/hub.ts";
-import { apply, kubectl, run } from "./support/kubectl.ts";
+import { apply, kubectl, pollFor, run } from "./support/kubectl.ts";
 import { TAKE_OVER } from "./support/operator.ts";
 import { createNamespace, scenario, underLoad } from "./support/scenario.ts";
 
@@ -162,5 +163,47 @@ scenario(
     );
     expect(figures).toMatchObject({ restarts: 3, failed: 0 });
     return figures;
+  },
+);
+
+scenario(
+  "a cluster that the previous release restored under a new name keeps accepting its client Secret",
+  { level: "full", needs: "previous" },
+  async () => {
+    const operator = currentOperator();
+    const previous = { ...operator, charts: await previousCharts(), image: process.env["CONCORD_E2E_PREVIOUS"]! };
+    await using git = await serveGit();
+    await using helm = await plainHelm(git, previous);
+    const namespace = "concord-e2e-upgrade-renamed";
+    const [source, copy] = [new TestCluster(namespace, "demo"), new TestCluster(namespace, "copy")];
+    await using _ = await createNamespace(namespace);
+    await helm.release(previous);
+    await source.create({ replicas: 1 });
+    await source.waitReady();
+    await (await CommandPod.start(namespace, source.name, previous.image)).run("put", "greeting", "hello");
+    const metadata = { name: "saved", namespace };
+    const claim = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
+    const backup = { clusterRef: { name: source.name }, destination: { volume: { claimName: metadata.name } } };
+    await apply(
+      { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata, spec: claim },
+      { apiVersion: "concord.io/v1alpha1", kind: "ConcordBackup", metadata, spec: backup },
+    );
+    await copy.create({ replicas: 1, bootstrap: { restore: { backupRef: { name: metadata.name } } } });
+    await copy.waitReady();
+    const client = await CommandPod.start(namespace, copy.name, previous.image);
+    const greeting = async () => (await pollFor("the copy", 30_000, () => client.run("get", "greeting"))).trim();
+    expect(await greeting()).toBe("hello");
+
+    await helm.release(operator);
+    for (const spec of [
+      { access: { unknownCertificates: "Reject" } },
+      { image: { tag: parseImage(operator.image).tag } },
+    ]) {
+      await copy.patch(spec);
+      await copy.waitReady();
+      expect((await copy.status()).access).toEqual({ mode: "On", unknownCertificates: "Reject" });
+      expect(await greeting()).toBe("hello");
+    }
+    return undefined;
   },
 );
