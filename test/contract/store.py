@@ -90,7 +90,7 @@ def before_call(context, case: Case, kwargs) -> None:
 
 
 def confine(case: Case) -> None:
-    """Replaces each address that the member would call, and each value that would hold up later requests."""
+    """Replaces each address that the member would call, and each value that would hold up requests or race a clock."""
     operation, body = hooks.operation_of(case), case.body
     for field in ("peerUrls", "url", "keysUrl"):
         hooks.pin(body, field, MOCK_URL)
@@ -98,6 +98,9 @@ def confine(case: Case) -> None:
         body["mode"] = "off"
     if isinstance(body, dict) and isinstance(body.get("waitMs"), (int, float)) and 100 < body["waitMs"] <= 60_000:
         body["waitMs"] = 100
+    # Whether a page meets a short deadline depends on the machine's speed. The tests of queries cover the shortest.
+    if hooks.is_valid(case, "query") and "timeoutMs" in case.query:
+        case.query["timeoutMs"] = max(int(case.query["timeoutMs"]), 30_000)
 
 
 def seed(case: Case) -> None:

@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
+import type { ConcordError } from "../../../common/errors.ts";
 import { ENDPOINT_GROUPS } from "../../../node/api/http/endpoints.ts";
 import { URL_BYTES_MAX } from "../../../node/api/http/exchange.ts";
 import type { Call } from "../../../node/client/http-connection.ts";
@@ -239,6 +240,19 @@ test("etcd's JSON gateway rejects a where, although it ignores other unknown fie
     ]);
   }
   expect(keysOf(await list())).toBe("a b c");
+});
+
+test.each([
+  ["GET", "/kv?prefix="],
+  ["GET", "/diff?prefix=&from=1"],
+  ["POST", "/revert?prefix=none&revision=1"],
+  ["DELETE", `/kv?prefix=none&${PROD}`],
+] as const)("%s %s accepts the shortest deadline, and either meets it or times out", async (method, path) => {
+  const outcome = await rest.connection.call({ method, path: `/api/v1${path}&timeoutMs=1` }).then(
+    () => "met",
+    (error: ConcordError) => error.code,
+  );
+  expect(outcome).toBeOneOf(["met", "CONCORD_TIMEOUT"]);
 });
 
 test("invalid input is named in the error, and changes nothing", async () => {
