@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { ignore } from "../../common/concurrency.ts";
 import { ConcordError, invalidArgument, usageError } from "../../common/errors.ts";
+import { encodedLink } from "../../common/text/link-values.ts";
 import { suggestion } from "../../common/text/suggestion.ts";
 import { print } from "../../node/cli/output.ts";
 import type { StreamingIo } from "../../node/cli/program.ts";
@@ -89,7 +90,11 @@ export async function fittedTemplate(hub: Hub, account: string, template: Templa
   // Most headers do not need the template's definition, so ignore a failure to list templates.
   const all = await (template.buttons ? listed(hub, account, ignore) : templatesOf(hub, account).catch(ignore));
   const found = all?.find(({ name, language }) => name === template.name && language === template.language);
-  return found === undefined ? template : fitted(template, found);
+  const completed = found === undefined ? template : fitted(template, found);
+  const buttons = completed.buttons?.map((each) =>
+    each.type === "url" ? { ...each, value: encodedLink(each.value) } : each,
+  );
+  return { ...completed, ...(buttons && { buttons }) };
 }
 
 const namesOf = (values: Template["values"] = []): string[] =>

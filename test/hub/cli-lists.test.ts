@@ -212,7 +212,8 @@ test("the commands list and fill a template's named header and its buttons", asy
     "--button=MAY",
   );
   await call("send", "shop", "+4915120000042", ...parcel, "--header=Oslo", "--button=t%C3%B6/Oslo", "--button=MAY");
-  for (const number of ["4915120000041", "4915120000042"])
+  await call("send", "shop", "+4915120000049", ...parcel, "--header=Oslo", "--button=tö/Oslo", "--button=MAY");
+  for (const number of ["4915120000041", "4915120000042", "4915120000049"])
     await expect
       .poll(() => meta.seen(number)[0]?.request.fields["template"])
       .toMatchObject({
