@@ -14,6 +14,9 @@ export default {
   },
   limits: { perSecond: 10, perSecondInConversation: 1, burstInConversation: 3 },
 
+  // The provider writes numbers without a plus sign. Removing it keeps a message and its reply in one history.
+  address: (given) => given.replace(/^\+/, ""),
+
   validate({ text = "" }) {
     if (text.length < 1 || text.length > 160) throw new Error("text must have 1 to 160 characters");
   },

@@ -150,7 +150,9 @@ test("the connector from the manual sends, validates and receives", async () => 
   await rest.put("texts", { type: "sms", apiUrl: service.url, key: "key-1" });
   service.fault({ respond: { json: { id: "s1" } } });
   const request = { account: "texts", to: "15555550101" };
-  expect(await rest.send({ ...request, text: "On its way" })).toMatchObject({ status: "sent", channelId: "s1" });
+  // A customer list adds the plus sign, and the provider's reply has none.
+  const first = { ...request, to: `+${request.to}`, text: "On its way" };
+  expect(await rest.send(first)).toMatchObject({ status: "sent", channelId: "s1" });
   expect(service.requests.at(-1)).toMatchObject({ path: "/sms", headers: { authorization: "Bearer key-1" } });
   const rejected = await hub.fetch("POST", "/v1/messages", { json: { ...request, text: "a".repeat(161) } });
   expect([rejected.status, await rejected.text()]).toEqual([400, expect.stringContaining("1 to 160")]);
