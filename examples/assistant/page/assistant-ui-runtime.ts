@@ -10,13 +10,19 @@ import type {
   ThreadRuntime,
 } from "@assistant-ui/react";
 import { lastAssistantMessageIsCompleteWithApprovalResponses as isDecided } from "ai";
-import type { Draft, HubChatTransport, HubMessageMetadata, ListedConversations, Outbox } from "concord-kv/chat";
+import type {
+  Draft,
+  HubChatTransport,
+  HubMessageMetadata,
+  ListedConversations,
+  Outbox,
+  SignedInUser,
+} from "concord-kv/chat";
 import { useEffect, useLayoutEffect } from "react";
-import type { Session } from "./session.ts";
 
 /** Gives assistant-ui's thread list the conversations of a live list. The address names the open one. */
 export function threadListOf(
-  { hub, person }: Session,
+  { hub, person }: SignedInUser,
   { items, isLoaded }: ListedConversations,
   threadId: string,
 ): ExternalStoreThreadListAdapter {
