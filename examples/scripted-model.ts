@@ -40,7 +40,9 @@ async function respond(request: IncomingMessage, response: ServerResponse): Prom
   const completion = (await json(request)) as Completion;
   const content = answerTo(completion);
   const question = questionOf(completion);
-  if (/^fail\b/i.test(question)) return void response.writeHead(400).end('{"error": {"message": "Asked to fail"}}');
+  // The hub joins unanswered messages, so only the last paragraph counts. Otherwise a chat would never recover.
+  const latest = question.split("\n\n").at(-1) ?? "";
+  if (/^\s*fail\b/i.test(latest)) return void response.writeHead(400).end('{"error": {"message": "Asked to fail"}}');
   if (completion.stream !== true) {
     response.setHeader("content-type", "application/json");
     response.end(JSON.stringify({ choices: [{ message: { role: "assistant", content }, finish_reason: "stop" }] }));
