@@ -250,7 +250,7 @@ test.each([
 ] as const)("%s %s accepts the shortest deadline, and either meets it or times out", async (method, path) => {
   const outcome = await rest.connection.call({ method, path: `/api/v1${path}&timeoutMs=1` }).then(
     () => "met",
-    (error: ConcordError) => error.code,
+    (error: unknown) => (error as ConcordError).code,
   );
   expect(outcome).toBeOneOf(["met", "CONCORD_TIMEOUT"]);
 });
