@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import {
   CLUSTER_ID,
   DOWN,
+  type MemberOverrides,
   NOW,
   claim,
   newCluster,
@@ -225,6 +226,29 @@ describe("scaling", () => {
     const result = plan(runningCluster({ replicas: 1 }, [1, 2]), NOW);
     expect(decisive(result)).toMatchObject({ type: "removeMember", memberName: "demo-m2" });
     expect(stopped(result)).toEqual([]);
+  });
+
+  it.each([
+    ["that a new leader has not heard from yet", { inactive: true }],
+    ["whose pod is terminating while it still serves", { pod: { deleting: true } }],
+  ])("does not remove a running member %s before it has stopped", (_, member) => {
+    const result = plan(runningCluster({ replicas: 3 }, [1, 2, 3, 4], { 2: member }), NOW);
+    expect(decisive(result)).toBeUndefined();
+    expect(stopped(result)).toEqual(["demo-m2"]);
+  });
+
+  it("waits with a replaced member until a new leader has heard from the others, unless one of them is down", () => {
+    const planWith = (other: MemberOverrides): Plan => {
+      const observed = runningCluster({ replicas: 3 }, [1, 2, 3, 4], { 3: other });
+      const relocation = { member: "demo-m2", startTime: "2026-01-01T00:00:00Z" };
+      return plan(withStatus(observed, { ...observed.cluster.status, relocation }), NOW);
+    };
+    const waiting = planWith({ inactive: true });
+    expect([decisive(waiting), stopped(waiting)]).toEqual([undefined, []]);
+    const { message } = waiting.status.conditions?.find(({ type }) => type === "Progressing") ?? {};
+    expect(message).toContain("hear from demo-m3 before stopping demo-m2");
+    expect(stopped(planWith({}))).toEqual(["demo-m2"]);
+    expect(decisive(planWith(DOWN))).toMatchObject({ type: "removeMember", memberName: "demo-m2" });
   });
 
   it("scale-down-when-member-down: prefers to remove an unhealthy member", () => {

@@ -450,6 +450,9 @@ export class World {
 
   // ---- the admin API ----
 
+  /** The member that a new leader has not heard from when it gives its first report. */
+  #unheardId: string | undefined;
+
   report(pod: Pod): MemberReport | undefined {
     const disk = this.diskOf(pod);
     if (!pod.running || disk === undefined) return undefined;
@@ -458,6 +461,9 @@ export class World {
     const group = this.groupOf(pod);
     const isLeader = group !== undefined && group.leaderId === disk.raftId;
     const behind = member?.learner === true && disk.applied < (group?.committed ?? 0);
+    const unheardId = this.#unheardId;
+    if (isLeader) this.#unheardId = undefined;
+    const isActive = (other: RaftMember): boolean => isLeader && other.id !== unheardId && this.alive(other);
     return {
       podName: pod.name,
       podUid: pod.uid,
@@ -487,8 +493,8 @@ export class World {
         name: other.name,
         peerUrls: [],
         learner: other.learner,
-        active: isLeader && this.alive(other),
-        caughtUp: isLeader && this.alive(other) && this.#caughtUp(other),
+        active: isActive(other),
+        caughtUp: isActive(other) && this.#caughtUp(other),
       })),
     };
   }
@@ -576,6 +582,8 @@ export class World {
     const group = this.leaderGroup(leader);
     const heir = group.members.find((candidate) => candidate.id === id);
     if (heir === undefined || heir.learner || !this.alive(heir)) throw new WorldError("bad transferee");
+    const followers = group.members.filter((member) => member !== heir);
+    this.#unheardId = followers[group.term % followers.length]?.id;
     group.leaderId = id;
     group.term += 1;
   }

@@ -1,6 +1,7 @@
+import { hasDiverged } from "../divergence.ts";
 import { mayRemove, mayStop } from "../invariants.ts";
 import { act, wait, type Step, type StepReason } from "../step.ts";
-import { isHealthy, isLeader, type ConfirmedLeader, type MemberView, type View } from "../view.ts";
+import { isHealthy, isLeader, isVoter, type ConfirmedLeader, type MemberView, type View } from "../view.ts";
 
 /**
  * Removes a member from the Raft configuration in separate reconciles: transfer leadership, stop the pod, and remove
@@ -23,6 +24,10 @@ export function removeStep(
   }
   if (mustStopFirst(view, leader, member))
     return { ...wait(reason, `Stopping ${member.name} before removing it: ${why}`), stopMember: member.name };
+  // A new leader has not heard from every voter yet, so quorum may only seem to depend on this member.
+  const unheard = isRunning(member) ? view.members.find((each) => each !== member && isUnheard(each)) : undefined;
+  if (unheard !== undefined)
+    return wait(reason, `Waiting for the leader to hear from ${unheard.name} before stopping ${member.name}: ${why}`);
   return act(reason, `Removing ${member.name} from the configuration: ${why}`, {
     type: "removeMember",
     leader: leader.target,
@@ -40,8 +45,16 @@ export function removeStep(
 function mustStopFirst(view: View, leader: ConfirmedLeader, member: MemberView): boolean {
   const { pod, statefulSet } = member;
   if (pod === undefined || pod.overdue) return false;
-  return statefulSet?.replicas === 0 || (isHealthy(view, member) && mayStop(view, leader, member) === undefined);
+  const mayHaveClients = isHealthy(view, member) || isRunning(member);
+  return statefulSet?.replicas === 0 || (mayHaveClients && mayStop(view, leader, member) === undefined);
 }
+
+/** Returns whether a member says that it runs, even if its pod is terminating or the leader has not heard from it. */
+const isRunning = ({ report, configured }: MemberView): boolean =>
+  report?.state === "running" && report.id === configured?.id && !hasDiverged(report);
+
+const isUnheard = (member: MemberView): boolean =>
+  isVoter(member) && member.configured?.active === false && isRunning(member);
 
 /** Returns the voters that can become the leader now. */
 export const leaderCandidates = (view: View): readonly MemberView[] =>

@@ -89,7 +89,8 @@ export async function underLoad(
   const load = await Load.start(cluster.namespace, cluster.name, imageUnderTest(), options);
   await work(load);
   await load.writes(options.pauseMs === undefined ? 100 : 20);
-  const { lostCount, lost, acknowledged, failed, longestGapMs, elections } = await load.stop();
+  const { lostCount, lost, acknowledged, failed, errors, longestGapMs, elections } = await load.stop();
+  if (failed > 0) console.log(`The failed requests, by error: ${JSON.stringify(errors)}`);
   if (lostCount > 0) throw new Error(`${lostCount} acknowledged writes are lost: ${lost.join(", ")}`);
   const after = await cluster.incarnations();
   const restarts = Object.keys(before).filter((pod) => after[pod] !== before[pod]).length;
