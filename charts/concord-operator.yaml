@@ -3988,7 +3988,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: "" # Set this to your build, such as registry.example.com/concord:0.7.0
+          image: "" # Set this to your build, such as registry.example.com/concord:0.8.0
           imagePullPolicy: IfNotPresent
           command:
             - concord

@@ -2,7 +2,7 @@
 apiVersion: operators.coreos.com/v1alpha1
 kind: ClusterServiceVersion
 metadata:
-  name: concord-operator.v0.7.0
+  name: concord-operator.v0.8.0
   annotations:
     alm-examples: |-
       [
@@ -125,7 +125,7 @@ metadata:
     description: Runs Concord, a strongly consistent key-value and coordination store
 spec:
   displayName: Concord
-  version: 0.7.0
+  version: 0.8.0
   description: >
     Concord is a strongly consistent, etcd-compatible key-value and coordination store. This operator bootstraps
 
@@ -432,7 +432,7 @@ spec:
                     type: RuntimeDefault
                 containers:
                   - name: operator
-                    image: "" # Set this to your build, such as registry.example.com/concord:0.7.0
+                    image: "" # Set this to your build, such as registry.example.com/concord:0.8.0
                     imagePullPolicy: IfNotPresent
                     command:
                       - concord
@@ -504,4 +504,4 @@ spec:
                     tolerationSeconds: 30
   relatedImages:
     - name: concord
-      image: "" # Set this to your build, such as registry.example.com/concord:0.7.0
+      image: "" # Set this to your build, such as registry.example.com/concord:0.8.0
