@@ -1,6 +1,5 @@
 import { Type } from "typebox";
 import { ConcordError } from "../../common/errors.ts";
-import { TOKEN_REVOCATIONS } from "../cluster/features.ts";
 import { PersonToken, TokenRequest } from "../history/model/access-schema.ts";
 import type { ErasureReport } from "../history/model/backend.ts";
 import { requireErased } from "../history/model/erasure-result.ts";
@@ -321,10 +320,7 @@ export const ROUTES: readonly Route[] = [
     personDenial: "A person's token cannot revoke tokens. Use a user's token",
     summary: "Revokes all tokens that the person has now, including those of an OpenID provider",
     handle: ({ engine, access, admission, names }) =>
-      access.audited(admission, async () => {
-        engine.hubs.require(TOKEN_REVOCATIONS);
-        await engine.revocations.revokeTokens(checkedName("person", names.person));
-      }),
+      access.audited(admission, async () => engine.revocations.revokeTokens(checkedName("person", names.person))),
   }),
   ...IDENTITY_ROUTES,
   route({

@@ -92,9 +92,6 @@ async function save(given: string, flags: SaveFlags, io: CommandIo): Promise<voi
   const damage = damagedFiles.length === 0 ? "" : `, damaged files: ${damagedFiles.length}`;
   print(io, flags.output, report, () => `Saved a backup in ${location} (${counts}${damage})\n`);
   for (const path of damagedFiles) io.stderr(`Warning: the history's file ${path} is damaged or missing\n`);
-  // A hub that has not been upgraded yet only reports the damage.
-  if (damagedFiles.length > 0 && failOnDamage !== false)
-    throw new ConcordError("CONCORD_FILE_FAILED", 'Repair these files: see "Damaged files" in docs/hub/storage.md');
 }
 
 function checkNamed(backup: string): void {

@@ -54,7 +54,8 @@ export class Hubs {
   }
 
   /** Rejects a feature while a hub that would misread it is registered. */
-  require({ since, subject }: Feature, older = this.ownership.olderHubs(since)): void {
+  require({ since, subject }: Feature): void {
+    const older = this.ownership.olderHubs(since);
     if (older.length === 0) return;
     const message = `${subject} needs a newer version of these hubs: ${older.join(", ")}. Finish the upgrade`;
     throw new ConcordError("CONCORD_MEMBERS_TOO_OLD", message);

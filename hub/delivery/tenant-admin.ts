@@ -1,6 +1,5 @@
 import { ignore, mapInParallel, Mutex } from "../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../common/errors.ts";
-import { TENANTS } from "../cluster/features.ts";
 import {
   checked,
   erasedTenant,
@@ -52,7 +51,6 @@ export class TenantAdmin {
     const { adopt = false, ...settings } = checked("tenant", TenantRequest, body);
     if (!NAME.test(name))
       throw invalidArgument("The name of the tenant is invalid. Use a-z, 0-9 and hyphens, a letter first, up to 32");
-    engine.hubs.require(TENANTS);
     const prefix = prefixOfTenant(name);
     const check = async (): Promise<void> => {
       await engine.tenants.refresh();

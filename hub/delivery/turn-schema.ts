@@ -124,7 +124,7 @@ export const LeasedTurn = Type.Object({
     }),
   ),
   traceparent: optional(text("The W3C trace context of this attempt, if tracing is on. Send it with each request.")),
-  takesChunks: optional(Type.Boolean({ description: "A reply may have `chunks`, because all hubs are upgraded." })),
+  takesChunks: optional(Type.Boolean({ description: "Always true: a reply may have `chunks`." })),
 });
 export type LeasedTurn = Static<typeof LeasedTurn>;
 

@@ -1,6 +1,5 @@
 import { createHmac, type KeyObject } from "node:crypto";
 import { invalidArgument } from "../../common/errors.ts";
-import { PARTS, SWITCHES } from "../cluster/features.ts";
 import type { Hubs } from "../cluster/hubs.ts";
 import type { Claim } from "../cluster/ownership.ts";
 import type { Space } from "../load/space.ts";
@@ -114,7 +113,7 @@ export class Engine implements Backend {
     this.finishErasures = () => eraser.finishAll();
     this.revocations = erasures.revocations;
     this.hubs = people.services.hubs;
-    this.details = new Conversations(runner, this.hubs, (name) => this.pseudonymOf(name));
+    this.details = new Conversations(runner, (name) => this.pseudonymOf(name));
     this.transfers = new FileTransfers(people, runner);
     this.tenants = people.services.keys.tenants;
     this.saveTenant = people.services.saveTenant;
@@ -144,16 +143,9 @@ export class Engine implements Backend {
     options: AppendOptions = {},
     by: AppendingCaller = {},
   ): Promise<Appended> {
-    let messages = checkedMessages(given);
-    if (messages.some(({ parts }) => parts !== undefined)) this.hubs.require(PARTS);
-    // A page of 0.6.0 has dropped the body too, and its question is still answered.
-    if (messages.some(({ body }) => body !== undefined) && !this.hubs.supports(PARTS))
-      messages = messages.map(({ body: _, ...message }) => message);
+    const messages = checkedMessages(given);
     const { idempotencyKey, onConflict } = checked("options", schema.AppendOptions, options);
     if (idempotencyKey !== undefined) checkedName("idempotencyKey", idempotencyKey);
-    const last = messages.findLastIndex(({ replaces }) => replaces !== undefined);
-    if (last > 0 && !this.hubs.supports(SWITCHES))
-      throw invalidArgument(`messages[${last}] has replaces. Make it the first message of its batch`);
     if (messages.some(({ copyTo }) => copyTo?.includes(name)))
       throw invalidArgument(
         "copyTo includes the person whose history already stores the message. List only the other members",
@@ -169,7 +161,6 @@ export class Engine implements Backend {
     options: UpdateOptions = {},
   ): Promise<schema.Message> {
     const change = { patch: checkedPatch(given), id: checkedName("id", id), ...options };
-    if (change.patch.rating !== undefined) this.hubs.require(PARTS);
     if (change.patch.onChannel === true)
       throw invalidArgument("patch.onChannel needs the accounts of a hub. Use History.connect, or leave it out");
     return this.#owner.update(this.pseudonymOf(name), change);

@@ -12,10 +12,8 @@ import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError, invalidConfiguration } from "../../common/errors.ts";
 import { Concord } from "../../node/index.ts";
 import type { Logger } from "../../common/observability/log.ts";
-import { TENANTS } from "../cluster/features.ts";
 import { Hubs } from "../cluster/hubs.ts";
 import { Membership } from "../cluster/membership.ts";
-import { isOlder, nameOfHub } from "../cluster/older-hubs.ts";
 import { soleOwnership } from "../cluster/ownership.ts";
 import { LEASE_SECONDS, registeredHubs } from "../cluster/registration.ts";
 import { type OpenOptions, settingsOf, STORE_SETTINGS } from "./model/options.ts";
@@ -122,10 +120,7 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
   if (isShared) await lock?.release();
   const hubs = new Hubs(membership ?? soleOwnership(partitions), membership && keys.derive("peers"), logger);
   const saveTenant: Services["saveTenant"] = async (check, save) => {
-    // The start lock keeps a hub of 0.6.0 from registering between the check and the new format.
     await using held = isShared ? await admit() : undefined;
-    const older = (await registeredHubs(store, prefix)).filter((hub) => isOlder(hub, TENANTS.since));
-    hubs.require(TENANTS, older.map(nameOfHub));
     await check();
     const stored = (await readIdentity(store, prefix)) ?? identity;
     const conditions = held === undefined ? [] : [when.exists(held.key)];

@@ -51,10 +51,6 @@ export function defineOperations({
 }: OperationParts) {
   const { hubs, keys } = people.services;
   const flush = async (number: number): Promise<void> => flusher.flushAll([await people.running(number)]);
-  const defineUpdate = (name: "update" | "attach") =>
-    runner.defineWrite(name, (person, { id, patch, ...options }: { id: string; patch: MessagePatch } & UpdateOptions) =>
-      updateMessage(person, id, patch, options),
-    );
   const defineErase = (operation: "erase" | "eraseWithOptOut", endsOptOut: boolean) =>
     runner.defineUse(operation, async (person, name: string) => {
       const { cacheKey } = person;
@@ -63,9 +59,11 @@ export function defineOperations({
   return {
     append: defineAppend(runner, transfers, (name) => keys.pseudonymOf(name)),
     search: defineSearch(runner),
-    update: defineUpdate("update"),
-    // Hubs of 0.6.0 send a patch with `attach` under this name.
-    attach: defineUpdate("attach"),
+    update: runner.defineWrite(
+      "update",
+      (person, { id, patch, ...options }: { id: string; patch: MessagePatch } & UpdateOptions) =>
+        updateMessage(person, id, patch, options),
+    ),
     ...defineDeletions(runner, flusher, false),
     byPerson: defineDeletions(runner, flusher, true),
     get: runner.defineRead("get", async (person, id: string) => {

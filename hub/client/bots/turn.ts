@@ -176,9 +176,8 @@ export class Attempt {
 
   /** The report outlives an abort, because a stopped answer has cost tokens too. */
   #addTokens(more: TokenUsage): void {
-    const { lease, traceparent, takesChunks } = this.turn;
+    const { lease, traceparent } = this.turn;
     this.#tokens = addTokens(this.#tokens, more);
-    if (takesChunks !== true) return;
     const report = (): Promise<void> =>
       this.#hub.usage(this.#endpoint, { ...this.#tokens, lease }, { traceparent }).catch((error: unknown) => {
         if (!ConcordError.is(error) || error.code !== "CONCORD_LEASE_NOT_FOUND") this.#onError(error);
@@ -206,11 +205,7 @@ export class Attempt {
 
   /** Stores a call in the stream that is being read, after what the model has said, or else in the next reply. */
   async #storeCall(call: Omit<ToolRequest, "lease">): Promise<ToolVerdict> {
-    const { lease, takesChunks } = this.turn;
-    if (takesChunks !== true) {
-      if (call.repeat !== true) await this.#markFinal();
-      return { run: true };
-    }
+    const { lease } = this.turn;
     await pause(0);
     while (this.#writer === undefined && this.#waitingReplies > 0)
       await new Promise<void>((resolve) => this.#waitingCalls.push(resolve));
@@ -263,7 +258,7 @@ export class Attempt {
   }
 
   async #stream(stream: ReplyStream, fields: ReplyOptions): Promise<Message> {
-    const { account, takesChunks = false, approved = [] } = this.turn;
+    const { account, approved = [] } = this.turn;
     // `#toolCalled` tells the hub which calls forbid a retry.
     const post: Post = async (request) =>
       (await this.#addToBatch(request))
@@ -285,7 +280,7 @@ export class Attempt {
       mustBeWhole: this.#options.wholeAnswers !== false,
       reasoning: this.#options.hideReasoning === false ? undefined : new ReasoningFilter(this.#habits),
       canRetry: () => !this.#isLast && !this.isFinal,
-      canWait: (chunk) => takesChunks && canWait(chunk, writer.show, account !== undefined),
+      canWait: (chunk) => canWait(chunk, writer.show, account !== undefined),
       toolCalled: (name) => this.#toolCalled(name),
       failedForGood: () => (this.isFinal = true),
     });
@@ -293,7 +288,7 @@ export class Attempt {
       const ids = approved.map(({ toolCallId }) => toolCallId);
       for await (const piece of piecesOf(withoutOptions(), answer, ids)) {
         if (this.#lostCall !== undefined) throw this.#lostCall;
-        if (typeof piece === "string" || takesChunks) writer.add(piece);
+        writer.add(piece);
       }
       const stored = await writer.complete();
       if (answer.warning !== undefined) this.#onError(answer.warning);
@@ -323,10 +318,10 @@ export class Attempt {
     return this.#checked(this.#hub.reply(this.#endpoint, { ...request, lease, index: this.#index }, this.#call));
   }
 
-  /** Returns whether the request was stored with the deltas of other turns. A hub of 0.6.0 lacks that route. */
+  /** Returns whether the request was stored with the deltas of other turns. */
   async #addToBatch({ delta, offset = 0, chunks, status }: Omit<ReplyRequest, "lease">): Promise<boolean> {
-    const { lease, takesChunks, signal } = this.turn;
-    if (takesChunks !== true || delta === undefined || (chunks ?? status) !== undefined) return false;
+    const { lease, signal } = this.turn;
+    if (delta === undefined || (chunks ?? status) !== undefined) return false;
     await this.#mayWrite();
     return this.#checked(this.#deltas.add({ lease, index: this.#index, delta, offset }, signal));
   }

@@ -1,6 +1,5 @@
 import { mapInParallel, Mutex } from "../../../common/concurrency.ts";
 import { within } from "../../../common/timers.ts";
-import { COMPLETE_EXTENTS } from "../../cluster/features.ts";
 import type { AtOwner } from "../../cluster/hubs.ts";
 import { movedError } from "../../cluster/ownership.ts";
 import type { ChannelEvent } from "../../connectors/connector.ts";
@@ -40,7 +39,7 @@ export class DeliveryEraser implements Dependents {
   readonly #dropTasks: ForPerson<string, void>;
   readonly #dropParked: ForPerson<string, void>;
   readonly #editEvents: ForPerson<string, void>;
-  readonly #prepare: AtOwner<Wanted & { readonly partition: number }, string[] | undefined>;
+  readonly #prepare: AtOwner<Wanted & { readonly partition: number }, string[]>;
   readonly #listShared: AtOwner<number, string[]>;
   readonly #scanning = new Mutex();
   /** The next scan of failed messages and events. All erasures that are waiting for a scan share it. */
@@ -77,17 +76,12 @@ export class DeliveryEraser implements Dependents {
     const { hubs, tenants } = this.#context.engine;
     if (tenants.channelOf(name) === "") return { extent: {} };
     const unsaved: string[][] = [];
-    const listAll = (): Promise<string[]> =>
-      hubs
-        .forEachPartition(async (partition) => void unsaved.push(await this.#listShared(partition, partition)))
-        .then(() => unsaved.flat());
     // The owners are asked before the store, so that a row which is saved meanwhile is found in one of them.
-    const listed = hubs.supports(COMPLETE_EXTENTS)
-      ? await within(
-          LISTING_MS,
-          listAll().catch(() => undefined),
-        )
-      : undefined;
+    const listing = hubs
+      .forEachPartition(async (partition) => void unsaved.push(await this.#listShared(partition, partition)))
+      .then(() => unsaved.flat())
+      .catch(() => undefined);
+    const listed = await within(LISTING_MS, listing);
     return this.#parts.shared.extentFor(name, listed);
   }
 
@@ -117,7 +111,7 @@ export class DeliveryEraser implements Dependents {
     const events: string[] = [];
     if (otherwise > 0)
       await engine.hubs.forEachPartition(async (partition) => {
-        events.push(...((await this.#prepare(partition, { ...wanted, partition })) ?? []));
+        events.push(...(await this.#prepare(partition, { ...wanted, partition })));
       });
     const found = await this.#parts.shared.search(wanted);
     // Remove the aliases last, because a retry needs them.

@@ -81,10 +81,7 @@ export class Inbox {
     const sendsFor = ({ account, pseudonym, events }: Question): Call[] =>
       events.flatMap((event) => this.#sendsBefore(account, pseudonym, event));
     const routing = { isRepeatable: true };
-    const applyTo = (pseudonym: string, batch: Batch): Promise<number> => this.#applyTo(pseudonym, batch);
-    this.#applyAtOwner = runner.define("receive", applyTo, routing);
-    // A hub of 0.6.0 passes synced events under this name.
-    runner.define("sync", applyTo, routing);
+    this.#applyAtOwner = runner.define("receive", (pseudonym, batch) => this.#applyTo(pseudonym, batch), routing);
     this.#routeAtOwner = runner.define(
       "routeEvent",
       async (_, { account, event }) => this.#apply(context.accounts.require(account), [event], "unknown"),

@@ -45,8 +45,6 @@ export class RestoreScan {
     this.#context = context;
     this.#found = found;
     this.#stopping = stopping;
-    // A hub of 0.6.0 scans only after every other hub has accepted this call.
-    context.engine.hubs.atEach("survey", () => Promise.resolve());
   }
 
   /** Reads the partitions of this hub that need it. */

@@ -1,6 +1,5 @@
 import { isoTime } from "../../../common/text/iso-time.ts";
 import { InFlight } from "../../../common/in-flight.ts";
-import { HELD_MESSAGES } from "../../cluster/features.ts";
 import { movedError } from "../../cluster/ownership.ts";
 import type { Outgoing, Sent } from "../../connectors/connector.ts";
 import {
@@ -247,8 +246,7 @@ export class Sender {
     }
     DELIVERIES.publish({ ...report, result: "ok" });
     this.hints.noteSent(account, message.address);
-    const { channelId, more = false, holdMs } = response;
-    const held = context.engine.hubs.supports(HELD_MESSAGES) ? response.held : undefined;
+    const { channelId, more = false, holdMs, held } = response;
     const progress = {
       status: more ? "accepted" : (response.status ?? "sent"),
       part: message.part,

@@ -50,7 +50,6 @@ export async function tellPerson(context: Context, lease: Lease): Promise<void> 
 
 /** The built-in text is not for a page that shows the failure itself, or for a person whom somebody else has answered. */
 async function needsApology(person: Person, lease: Lease): Promise<boolean> {
-  if (lease.terms.hasDefaults !== true) return false;
   const question = await findRow(person, lease.source.id);
   if (question !== undefined && hasFailureMark(messageOf(question))) return false;
   return isUnanswered(person, lease, "others");

@@ -142,7 +142,7 @@ export class Leases {
     const lease = this.find(id) ?? this.#ended.get(id);
     if (lease === undefined) throw lostLease();
     lease.noteTokens(tokens);
-    if (recordsUsage(this.#context, lease))
+    if (recordsUsage(lease))
       await this.#context.engine.runner.write(lease.offer.task.pseudonym, (person) => commitUsage(person, lease));
   }
 
@@ -247,7 +247,7 @@ export class Leases {
   }
 
   #withRules(terms: Terms): Terms & Rules {
-    return this.#hooks.hasTurns() ? withDefaults(this.#context, terms) : terms;
+    return this.#hooks.hasTurns() ? withDefaults(terms) : terms;
   }
 
   /** @param response - counts the size of the turns that have been leased for the same response */
@@ -346,7 +346,7 @@ export class Leases {
   /** Ends a lease. Its unfinished streams are closed first, so that they cannot close those of the next attempt. */
   #end(lease: Lease, ending: AttemptOutcome, outcomeOf: () => Outcome | Promise<Outcome>): void {
     const { offer, streams } = lease;
-    const isRecorded = recordsUsage(this.#context, lease);
+    const isRecorded = recordsUsage(lease);
     lease.end(ending);
     if (isRecorded && ending !== "done") {
       this.#ended.set(lease.id, lease);

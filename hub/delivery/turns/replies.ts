@@ -1,5 +1,4 @@
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
-import { BOT_DEFAULTS } from "../../cluster/features.ts";
 import { present } from "../../connectors/content.ts";
 import {
   appendMessages,
@@ -48,15 +47,12 @@ const OPENING_FIELDS = ["files", "sender", "replyTo", "sendAt"] as const;
 
 export const isUnfinished = ({ status }: Row): boolean => status === "open" || status === "interrupted";
 
-/**
- * A stream comes from a model, and models write Markdown. `native` may format the text in the channel's own way. A hub of
- * 0.6.0 would add a second answer instead of taking over a stream that has another format than its request.
- */
-export function withFormat({ engine }: Context, { format, ...request }: ReplyRequest): Reply {
+/** A stream comes from a model, and models write Markdown. `native` may format the text in the channel's own way. */
+export function withFormat({ format, ...request }: ReplyRequest): Reply {
   const { status, text, delta, chunks, native } = request;
   const isStream = chunks !== undefined || status === "open" || (status === "complete" && text !== undefined);
   const startsStream = delta === undefined && isStream;
-  const isByDefault = startsStream && native === undefined && engine.hubs.supports(BOT_DEFAULTS);
+  const isByDefault = startsStream && native === undefined;
   const isMarkdown = format === undefined ? isByDefault : format === "markdown";
   return isMarkdown ? { ...request, format: "markdown" } : request;
 }

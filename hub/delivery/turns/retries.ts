@@ -94,7 +94,7 @@ export class Retries {
     if (!this.isOutage && !isFinal) this.#failing.add(offer.task.lane);
     // A success of another turn shows that the model is up.
     const noneSucceeded = attempts.successes === this.#successes;
-    const mayWait = terms.hasDefaults === true && terms.hasOwnAttempts !== true && looksLikeOutage(fault.detail);
+    const mayWait = terms.isTurn === true && terms.hasOwnAttempts !== true && looksLikeOutage(fault.detail);
     const isOutage = terms.outageMs === undefined ? this.isOutage || (mayWait && noneSucceeded) : noneSucceeded;
     attempts.successes = this.#successes;
     attempts.failures += 1;

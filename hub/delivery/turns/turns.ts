@@ -1,7 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { ignore } from "../../../common/concurrency.ts";
 import { ConcordError } from "../../../common/errors.ts";
-import { BOT_DEFAULTS, PARTS } from "../../cluster/features.ts";
 import type { AtOwner } from "../../cluster/hubs.ts";
 import { within } from "../../../common/timers.ts";
 import {
@@ -29,7 +28,7 @@ import { alternating, contextOf, type Selected, selectMessages, withLinked } fro
 import { ChunkStreams } from "./parts/streams.ts";
 import { noteRejection } from "./rejected-pictures.ts";
 import { type Reply, withFormat } from "./replies.ts";
-import { forAllHubs, withDefaults } from "./rules.ts";
+import { withDefaults } from "./rules.ts";
 import { type HubUrl, Waiters } from "./waiters.ts";
 
 /** How long a hub keeps a readiness request open while it has no turn ready. */
@@ -133,7 +132,7 @@ export class Turns {
   async next(name: string, given: unknown, signal?: AbortSignal): Promise<schema.TurnPage> {
     const { conversations, ...request } = checked("request", schema.NextRequest, given);
     const hasOwnAttempts = request.attempts !== undefined;
-    const terms = forAllHubs(this.#context, { ...NEXT_DEFAULTS, ...request, hasOwnAttempts });
+    const terms = { ...NEXT_DEFAULTS, ...request, hasOwnAttempts };
     const endpoint = this.#require(name);
     if (conversations !== undefined) checkConversations(endpoint, conversations);
     this.#saveRules(endpoint, terms);
@@ -146,10 +145,8 @@ export class Turns {
       const taking = this.#take(found.hub, { name, ...terms });
       const items = (found.hub === undefined ? await taking : await within(TAKE_MS, taking).catch(ignore)) ?? [];
       if (signal?.aborted === true) await Promise.allSettled(items.map(({ lease }) => this.fail(name, { lease })));
-      else if (items.length > 0) {
-        const takesChunks = this.#context.engine.hubs.supports(PARTS);
-        return { items: takesChunks ? items.map((turn) => ({ ...turn, takesChunks })) : items };
-      }
+      // A client of 0.7.0 sends chunks, tool calls and usage only for a turn with `takesChunks`.
+      else if (items.length > 0) return { items: items.map((turn) => ({ ...turn, takesChunks: true })) };
     }
   }
 
@@ -189,18 +186,14 @@ export class Turns {
   /** Returns how long a human's reply keeps every bot silent. */
   silenceMsFor(person: string): number {
     const bots = this.#endpoints.serving(person).filter(({ pull, types }) => pull === true && types === undefined);
-    return bots.length === 0
-      ? 0
-      : Math.min(...bots.map(({ rules }) => withDefaults(this.#context, rules ?? {}).silenceMs ?? 0));
+    return bots.length === 0 ? 0 : Math.min(...bots.map(({ rules }) => withDefaults(rules ?? {}).silenceMs ?? 0));
   }
 
   async reply(name: string, given: unknown, options: ReplyOptions = {}): Promise<Message> {
     const check = (_: string, copy: unknown) => checkedFields("reply", schema.ReplyRequest, copy);
     try {
       const [request] = checkedBatch([given], check) as [schema.ReplyRequest];
-      if ((request.chunks ?? request.sequence ?? request.show ?? request.repeatTools) !== undefined)
-        this.#context.engine.hubs.require(PARTS);
-      const reply = withFormat(this.#context, request);
+      const reply = withFormat(request);
       return await this.#reply(this.#partitionOf(reply.lease), { name, request: reply, options });
     } catch (error) {
       // Another attempt would pay for the longest possible answer again.
@@ -213,14 +206,12 @@ export class Turns {
   /** Stores the start or the result of a tool call. */
   async tool(name: string, given: unknown, options: ReplyOptions = {}): Promise<schema.ToolVerdict> {
     const request = checked("request", schema.ToolRequest, given);
-    this.#context.engine.hubs.require(PARTS);
     return this.#call(this.#partitionOf(request.lease), { name, request, options });
   }
 
   /** Records the tokens that an attempt has used so far. */
   async usage(name: string, given: unknown): Promise<void> {
     const request = checked("request", schema.UsageRequest, given);
-    this.#context.engine.hubs.require(PARTS);
     await this.#noteTokens(this.#partitionOf(request.lease), { name, ...request });
   }
 
@@ -259,8 +250,7 @@ export class Turns {
   #saveRules({ name, rules: saved }: Endpoint, terms: Terms): void {
     const given = TURN_RULES.filter((rule) => terms[rule] !== undefined);
     // Empty rules record that the endpoint has a bot. One that no worker has ever used keeps its turns.
-    const isSaved = given.length > 0 || this.#context.engine.hubs.supports(BOT_DEFAULTS);
-    const rules = isSaved ? Object.fromEntries(given.map((rule) => [rule, terms[rule]])) : undefined;
+    const rules = Object.fromEntries(given.map((rule) => [rule, terms[rule]]));
     const leases = this.dispatcher.leasesOf(name);
     const nowMs = performance.now();
     const isDue = nowMs - (this.#savedMs.get(leases) ?? -Infinity) >= RULES_PAUSES * this.#context.times.retryMs;

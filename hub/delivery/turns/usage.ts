@@ -1,15 +1,12 @@
 import { isoTime } from "../../../common/text/iso-time.ts";
-import { PARTS } from "../../cluster/features.ts";
 import { type Person, rowAt, type UsageRecord } from "../../history/internal.ts";
-import type { Context } from "../context.ts";
 import type { Lease } from "./lease.ts";
 
 /** The position of each attempt's row. */
 const positions = new WeakMap<Lease, number>();
 
-/** Returns whether attempts are recorded. A hub of 0.6.0 would report their rows as deleted messages. */
-export const recordsUsage = ({ engine }: Context, { source }: Lease): boolean =>
-  source.id !== "" && engine.hubs.supports(PARTS);
+/** Returns whether an attempt is recorded. That of a handover is not, because it has no conversation. */
+export const recordsUsage = ({ source }: Lease): boolean => source.id !== "";
 
 /** Adds or replaces the row of an attempt. */
 export async function commitUsage(person: Person, lease: Lease): Promise<void> {

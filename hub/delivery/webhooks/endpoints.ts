@@ -83,7 +83,7 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
     await this.change(name, (old) => old && { ...old, isDisabled: true });
   }
 
-  async saveRules(name: string, rules: TurnRules | undefined): Promise<void> {
+  async saveRules(name: string, rules: TurnRules): Promise<void> {
     await super.change(name, (old) => (old?.pull === true ? { ...old, rules } : old));
   }
 

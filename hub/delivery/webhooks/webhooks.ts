@@ -1,6 +1,5 @@
 import { InFlight } from "../../../common/in-flight.ts";
 import { type AtOwner, gathered } from "../../cluster/hubs.ts";
-import { EVENT_GAPS } from "../../cluster/features.ts";
 import type { Claim } from "../../cluster/ownership.ts";
 import type { Retry } from "../../connectors/connector.ts";
 import { signedHeaders } from "../../connectors/signature.ts";
@@ -155,7 +154,7 @@ export class Webhooks {
       const isTooLong = (foldableBytes = 0): boolean =>
         this.#isActive(name) && (queue.bytes - foldableBytes > bytesMax || name === capacity.overflowing());
       if (!isTooLong()) continue;
-      if (engine.hubs.supports(EVENT_GAPS) && !isTooLong(await fold(this.#context, queue))) continue;
+      if (!isTooLong(await fold(this.#context, queue))) continue;
       const { size, bytes } = queue;
       const fields = { event: "endpoint.disabled", endpoint: name, events: size, bytes };
       logger.error("An endpoint was disabled, because too many events were waiting", fields);

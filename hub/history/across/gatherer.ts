@@ -1,6 +1,5 @@
 import { randomInt } from "node:crypto";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
-import { TENANTS } from "../../cluster/features.ts";
 import type { AtOwner } from "../../cluster/hubs.ts";
 import { LIMITS } from "../model/limits.ts";
 import type { NameScope } from "../model/name-scope.ts";
@@ -74,7 +73,6 @@ export class Gatherer {
     missing: MissingPerson[],
     period?: Period,
   ): Promise<{ readonly versions: Versions; readonly messages: number }> {
-    if (scope !== undefined) this.#people.services.hubs.require(TENANTS);
     const versions: Versions = new Map();
     let messages = 0;
     await this.#people.services.hubs.forEachPartition(async (number) => {

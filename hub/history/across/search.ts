@@ -1,6 +1,5 @@
 import { mapInParallel } from "../../../common/concurrency.ts";
 import { isoTime } from "../../../common/text/iso-time.ts";
-import { TENANTS } from "../../cluster/features.ts";
 import type { AtOwner } from "../../cluster/hubs.ts";
 import { CallerQueues } from "../../load/caller-queues.ts";
 import { checked } from "../model/input.ts";
@@ -115,7 +114,6 @@ export class MessageSearcher {
   ): AsyncGenerator<Candidate[]> {
     const { hubs } = this.#people.services;
     const { partitions } = hubs.ownership;
-    if (scope !== undefined) hubs.require(TENANTS);
     for (let after = start; ;) {
       const parts = await Promise.all(
         Array.from({ length: partitions }, (_, partition) =>

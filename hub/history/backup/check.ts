@@ -30,7 +30,7 @@ export interface CheckOptions {
   /** Gets the bytes of each file, also those of a damaged one. */
   readonly copy?: (path: string, bytes: AsyncIterable<Uint8Array>) => Promise<void>;
   /** Is offered each small file first, and returns whether it has taken the place of `copy`. */
-  readonly pack?: ((path: string, bytes: Uint8Array) => Promise<boolean>) | undefined;
+  readonly pack?: (path: string, bytes: Uint8Array) => Promise<boolean>;
   /** Also decrypts each message, although the checksum of its file covers it. */
   readonly isThorough?: boolean;
 }

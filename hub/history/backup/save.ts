@@ -3,7 +3,6 @@ import { ConcordError, invalidArgument, invalidConfiguration } from "../../../co
 import { makeDirectory } from "../../../common/objects/file-location.ts";
 import { writeBytes } from "../../../common/objects/folder-bytes.ts";
 import { type Folder, locationError } from "../../../common/objects/location.ts";
-import { PACKED_BACKUPS } from "../../cluster/features.ts";
 import { stepSlice } from "../../load/time-slices.ts";
 import { SAVED_FROM } from "../keys/folder-notes.ts";
 import { ID_FILE, readIdentity } from "../keys/identity.ts";
@@ -43,10 +42,9 @@ export function defineBackup(people: LoadedPeople, runner: Runner): (request: Ba
   const currentEntries = async (): Promise<PersonCopy["isEntryCurrent"]> => {
     const { hubs } = services;
     const current = new Set<number>();
-    if (hubs.supports(PACKED_BACKUPS))
-      await hubs.forEachPartition(async (number) => {
-        if (await saveAtOwner(number, number)) current.add(number);
-      });
+    await hubs.forEachPartition(async (number) => {
+      if (await saveAtOwner(number, number)) current.add(number);
+    });
     return (pseudonym) => current.has(hubs.partitionOf(pseudonym));
   };
   const liveFiles = runner.defineUse("backupFiles", liveFilesOf);
@@ -55,7 +53,7 @@ export function defineBackup(people: LoadedPeople, runner: Runner): (request: Ba
   // The targets with a running backup. A backup outlives its request, so scheduled ones could otherwise pile up.
   const busy = new Set<string>();
   const saveTo = async (target: string, keep: number | undefined): Promise<BackupReport> => {
-    // This makes writes with `sync: false` durable. It also fails, before anything is written, while a hub is too old.
+    // This makes writes with `sync: false` durable.
     await services.hubs.forEachPartition((number) => endOf(number).then(ignore));
     if (keep === undefined) return save(await open(target));
     const folder = await openFolder(target, services.env);
@@ -121,7 +119,7 @@ async function backUp(
   const packer = new Packer(target);
   const checker = new FileChecker(folder, {
     copy: (path, bytes) => target.location(HISTORY + path).write(bytes),
-    pack: services.hubs.supports(PACKED_BACKUPS) ? (path, bytes) => packer.add(path, bytes) : undefined,
+    pack: (path, bytes) => packer.add(path, bytes),
   });
   const copying = { services, checker, liveFiles, isEntryCurrent: await currentEntries() };
   const listed = ({ path, ...file }: CheckedFile): CheckedFile => {

@@ -1,7 +1,5 @@
 import { mapInParallel } from "../../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
-import { PARTS } from "../../cluster/features.ts";
-import type { Hubs } from "../../cluster/hubs.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import { audienceOf, isAddressed, isTelling } from "../model/conversation/audience.ts";
 import type { ActionOptions, CallerLimits, ConversationAction, DetailsBackend } from "../model/backend.ts";
@@ -48,7 +46,6 @@ interface Membership extends Pick<ConversationInfo, "group" | "members"> {
 
 /** Reads and changes the details of conversations. It works at any hub. */
 export class Conversations implements DetailsBackend {
-  readonly #hubs: Hubs;
   readonly #pseudonymOf: (name: string) => string;
   readonly #get: ForPerson<string, ConversationInfo>;
   readonly #audience: ForPerson<string, Audience>;
@@ -56,8 +53,7 @@ export class Conversations implements DetailsBackend {
   readonly #act: ForPerson<Action, ConversationInfo>;
   readonly #membership: ForPerson<string, Membership>;
 
-  constructor(runner: Runner, hubs: Hubs, pseudonymOf: (name: string) => string) {
-    this.#hubs = hubs;
+  constructor(runner: Runner, pseudonymOf: (name: string) => string) {
     this.#pseudonymOf = pseudonymOf;
     this.#get = runner.defineRead("getConversation", async (person, name: string) =>
       describe(person, await findDetails(person, name)),
@@ -114,8 +110,7 @@ export class Conversations implements DetailsBackend {
     const message = action === "stop" ? "" : checkedName("message", id);
     const asked = body === undefined ? {} : checked("request", RegenerateRequest, { message, body });
     checkSize("request", asked);
-    const known = this.#hubs.supports(PARTS) && asked;
-    const request = { conversation: checkedName("conversation", conversation), action, message, ...known, ...by };
+    const request = { conversation: checkedName("conversation", conversation), action, message, ...asked, ...by };
     return this.#act(this.#pseudonymOf(name), request);
   }
 

@@ -3,7 +3,7 @@ import type { ConversionReport } from "../model/schema.ts";
 import { observed } from "../model/telemetry.ts";
 import { convertInWorker } from "../parquet/encoder.ts";
 import { isDamaged } from "../parquet/files.ts";
-import { FILE_FORMAT, type FileFormat } from "../parquet/footer.ts";
+import { FILE_FORMAT } from "../parquet/footer.ts";
 import { messagesFolder, type StoredFile } from "../parquet/layout.ts";
 import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { Person } from "../partition/person.ts";
@@ -26,12 +26,9 @@ interface Step {
 
 /** Returns the function that converts all files. It asks the owner of each person. */
 export function defineConversion(people: LoadedPeople, runner: Runner): () => Promise<ConversionReport> {
-  const { hubs, keys, logger, prefix } = people.services;
-  // A hub of 0.6.0 makes this call when it starts a conversion, and updates its own status when it gets it.
-  const announce = hubs.atEach("fileFormat", () => Promise.resolve<FileFormat>(FILE_FORMAT));
+  const { keys, logger, prefix } = people.services;
   const step = runner.defineUse("convertFile", convertNext);
   return async () => {
-    void Promise.allSettled(announce(undefined));
     const report = { fileFormat: FILE_FORMAT, files: 0, bytesBefore: 0, bytesAfter: 0, damagedFiles: [] as string[] };
     await keys.forEachPseudonym(async (pseudonym) => {
       for (let position: number | undefined = 1; position !== undefined;) {

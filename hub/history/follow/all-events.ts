@@ -1,5 +1,4 @@
 import { ConcordError } from "../../../common/errors.ts";
-import { TENANTS } from "../../cluster/features.ts";
 import type { Hubs } from "../../cluster/hubs.ts";
 import { Stream } from "../../cluster/stream.ts";
 import type { Tenants } from "../keys/tenants.ts";
@@ -35,7 +34,6 @@ export function allEventsOf(hubs: Hubs, broadcast: Broadcast, tenants: Tenants):
       .sort()
       .join();
   return (signal, types, scope) => {
-    if (scope !== undefined) hubs.require(TENANTS);
     const merged = new Broadcast();
     const events = merged.follow(signal, types);
     const opened = scope === undefined ? followEach(types) : followScope({ types, scope });

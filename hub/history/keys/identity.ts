@@ -22,7 +22,7 @@ import { writeBytes } from "../../../common/objects/folder-bytes.ts";
  * Release 0.2.0 wrote the first two, and does not open the third.
  */
 export const FORMAT = 3;
-/** A history gets this format with its first tenant, so that release 0.6.0 does not open it. */
+/** A history gets this format with its first tenant, so that releases without tenants do not open it. */
 export const TENANT_FORMAT = 4;
 /** Engines that read a folder of Parquet files skip names that start with an underscore. */
 export const ID_FILE = "_history-id";

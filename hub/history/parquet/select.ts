@@ -24,7 +24,7 @@ export interface Selection extends Period {
   readonly fields?: readonly string[] | undefined;
   /** Selects the newest matches of this search instead of messages. See `matches.ts`. */
   readonly search?: string | undefined;
-  /** Makes a search cover the titles of conversations. Hubs up to 0.6.0 ignore it. */
+  /** Makes a search cover the titles of conversations. */
   readonly hasTitles?: boolean | undefined;
   /** Also selects the rows with the status `deleted`. Some of them are earlier versions or details. */
   readonly hasHidden?: boolean | undefined;

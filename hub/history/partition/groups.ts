@@ -1,4 +1,3 @@
-import { GROUP_STREAMS } from "../../cluster/features.ts";
 import { type AtOwner, gathered } from "../../cluster/hubs.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
@@ -74,8 +73,7 @@ export class Groups {
     const nowMs = Date.now();
     const pending = [...group.tail.copies];
     const mayWait = pending.every(({ streamedMs = -Infinity }) => Math.abs(nowMs - streamedMs) < STREAM_LAG_MS);
-    if (pending.length === 0 || !mayWait || !this.#people.services.hubs.supports(GROUP_STREAMS))
-      return this.copyToMembers(group);
+    if (pending.length === 0 || !mayWait) return this.copyToMembers(group);
     // The followers at a hub that does not respond in time get the text with everybody else.
     const members = [...new Set(pending.flatMap((copy) => copy.members))];
     const followed = new Set((await gathered(this.#followed(members), STREAM_LAG_MS)).flat());

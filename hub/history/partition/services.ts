@@ -48,7 +48,7 @@ export interface Services extends JournalStorage {
   readonly replaySwitch: (person: Person, record: Switch) => Promise<void>;
   /** Throws if the store would keep an erased key forever. */
   readonly checkErasable: () => void;
-  /** Runs `check` and `save` while no other hub saves a tenant. Between them, it closes the history to release 0.6.0. */
+  /** Runs `check` and `save` while no other hub saves a tenant. Between them, it raises the format to `TENANT_FORMAT`. */
   readonly saveTenant: (check: () => Promise<void>, save: () => Promise<void>) => Promise<void>;
   /** A hub replaces this with one that measures its disks and its store. */
   space: Space;

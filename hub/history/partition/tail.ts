@@ -93,8 +93,8 @@ export type JournalRecord =
   /** A message that is still open after a flush. */
   | { readonly type: "open"; readonly position: number; readonly timeMs: number }
   /**
-   * The members have all changes up to this number. A `handling` has this type and the number 0, because hubs of
-   * 0.6.0 expect it there, and cannot replay a record of an unknown type.
+   * The members have all changes up to this number. A `handling` is stored with this type and the number 0, which
+   * is part of the journal's format.
    */
   | { readonly type: "copied"; readonly changed: number; readonly handling?: Handling };
 

@@ -1,6 +1,5 @@
 import { mapInParallel } from "../../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
-import { TENANTS } from "../../cluster/features.ts";
 import type { AtOwner } from "../../cluster/hubs.ts";
 import type { Profile } from "../keys/keys.ts";
 import { checked, checkedName } from "../model/input.ts";
@@ -179,7 +178,6 @@ export class PeopleDirectory {
 
   async #gather(query: Omit<Query, "partition">, missing: MissingPerson[]): Promise<Found["places"]> {
     const { hubs } = this.#people.services;
-    if (query.scope !== undefined) hubs.require(TENANTS);
     const found = await Promise.all(
       Array.from({ length: hubs.ownership.partitions }, (_, partition) =>
         this.#select(partition, { ...query, partition }),

@@ -1,7 +1,5 @@
 import { SignJWT } from "jose";
 import { expect, onTestFinished, test } from "vitest";
-import { FEATURE_LEVELS } from "../../../hub/cluster/features.ts";
-import { HubCluster } from "../../support/hub/cluster.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
 import { openIdProvider } from "../../support/hub/openid-provider.ts";
 import { skipTime } from "../../support/hub/clock.ts";
@@ -101,14 +99,6 @@ test("a provider's token that outlives the record of its revocation stays revoke
   await hub.engine.revocations.dropExpired();
   await expect.poll(() => hub.engine.revocations.lastRevocationOf("ann")(false)).toBe(0);
   expect(await statuses([old, next])).toEqual([401, 200]);
-});
-
-test("a revocation fails while a hub of 0.6.0 would ignore it", async () => {
-  const cluster = await HubCluster.open();
-  const older = { version: "0.6.0", reads: 3, features: FEATURE_LEVELS["0.6.0"], state: "starting" };
-  await cluster.store.put("hub/data/cluster/hubs/older", JSON.stringify(older));
-  const hub = await cluster.join();
-  expect((await hub.call(`DELETE ${P}/tokens`)).code).toBe("CONCORD_MEMBERS_TOO_OLD");
 });
 
 test("a token outlasts the retention, but does not read the next holder of a number", async () => {

@@ -237,11 +237,6 @@ describe("an empty list does not mean all", () => {
     expect(await client.ok("UpdateConversation", { ...room, title: "a", members: [] })).not.toHaveProperty("members");
   });
 
-  test("a list in the field of 0.6.0 is rejected with the next step", async () => {
-    const { details } = await client.call("Retry", Buffer.from("\x0a\x01a\x12\x01b"));
-    expect(details).toContain("Generate the client");
-  });
-
   test("an account can have no opt-out words", async () => {
     await client.ok("PutAccount", { name: "wordless", type: "sandbox", settings: struct({ optOutWords: [] }) });
     expect(hub.delivery.accounts.require("wordless").optOutWords.size).toBe(0);

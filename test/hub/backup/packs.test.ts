@@ -1,10 +1,8 @@
 import { execFileSync } from "node:child_process";
 import { cpSync, globSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import { readBytes } from "../../../common/objects/folder-bytes.ts";
-import { PACKED_BACKUPS } from "../../../hub/cluster/features.ts";
-import { Hubs } from "../../../hub/cluster/hubs.ts";
 import { openPacks, Packer } from "../../../hub/history/backup/packs.ts";
 import { History } from "../../../hub/history/index.ts";
 import { openFolder } from "../../../hub/history/moving/copy.ts";
@@ -47,13 +45,6 @@ describe("the small files of a backup", () => {
     execFileSync("tar", ["-xf", at(PACK), "-C", at("out")]);
     expect(parquetIn(at("out"))).toEqual(paths);
     for (const path of paths) expect(readFileSync(at("out", path))).toEqual(readFileSync(at("hub/history", path)));
-  });
-
-  test("are not packed while a hub of 0.6.0 is running", async () => {
-    const supports = vi.spyOn(Hubs.prototype, "supports").mockImplementation((each) => each !== PACKED_BACKUPS);
-    onTestFinished(() => supports.mockRestore());
-    const { at, paths, problems } = await saved();
-    expect([parquetIn(at("backup/history")), globSync(at(PACK)), await problems()]).toEqual([paths, [], []]);
   });
 
   test("are damaged one at a time, and are repaired by a file beside the archive", async () => {

@@ -1,7 +1,5 @@
 import { describe, expect, test, vi } from "vitest";
 import { connect, type ReceiveOptions, type ReplyOptions } from "../../../hub/client/index.ts";
-import { FEATURE_LEVELS } from "../../../hub/cluster/features.ts";
-import { HubCluster } from "../../support/hub/cluster.ts";
 import { TestDelivery } from "../../support/hub/delivery.ts";
 import { until } from "../../support/wait.ts";
 import { APOLOGY, gate, Shop } from "./shop.ts";
@@ -200,32 +198,4 @@ describe("a bot is silent", () => {
     expect(await turnsOf(rig, 11, writes(rig, { from: "bob" }), { loopLimit: 0 })).toBe(11);
     expect([await turnsOf(rig, 11, inSandbox), await turnsOf(rig, 11, inChat)]).toEqual([11, 11]);
   });
-});
-
-test("the defaults begin when the last hub of 0.6.0 has left, which never gets a rule that it would misread", async () => {
-  const cluster = await HubCluster.open();
-  const key = "hub/data/cluster/hubs/older";
-  await cluster.store.put(
-    key,
-    JSON.stringify({ version: "0.6.0", reads: 3, features: FEATURE_LEVELS["0.6.0"], state: "starting" }),
-  );
-  const hub = await cluster.join();
-  const { turns, endpoints, accounts } = hub.delivery;
-  await endpoints.put("bot", { pull: true });
-  await accounts.put("try", { type: "sandbox" });
-  const formats: unknown[] = [];
-  async function textsAfterFailure(from: string): Promise<unknown[]> {
-    await hub.call("POST /v1/hooks/try", { messages: [{ from, text: "Hi" }] });
-    const { lease } = (await turns.next("bot", { quietMs: 0, loopLimit: 0, parallel: 2 })).items[0]!;
-    formats.push((await turns.reply("bot", { lease, status: "open", text: "Well" })).format);
-    await turns.fail("bot", { lease, problem: "A bug", final: true });
-    await expect.poll(() => endpoints.get("bot")).toMatchObject({ waiting: 0 });
-    return (await hub.engine.list(`sandbox:${from}`, {})).items.map(({ text }) => text);
-  }
-  expect(await textsAfterFailure("ann")).toEqual(["Well", "Hi"]);
-  await expect.poll(() => endpoints.find("bot")?.rules).toEqual({ parallel: 2 });
-  await cluster.store.delete(key);
-  await expect.poll(() => turns.silenceMsFor("ann")).toBeGreaterThan(0);
-  expect(await textsAfterFailure("bob")).toEqual([APOLOGY, "Well", "Hi"]);
-  expect(formats).toEqual([undefined, "markdown"]);
 });

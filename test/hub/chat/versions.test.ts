@@ -1,6 +1,5 @@
 import { unzipSync } from "fflate";
 import { expect, test, vi } from "vitest";
-import { FEATURE_LEVELS } from "../../../hub/cluster/features.ts";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { LIMITS } from "../../../hub/history/model/limits.ts";
 import type { Message } from "../../../hub/history/model/schema.ts";
@@ -193,13 +192,8 @@ test.for(FAULTS)("a switch between two large versions is whole or absent after t
   }
 });
 
-test.for([
-  ["0.7.0", 1, 1500],
-  ["0.6.0", 203, Infinity],
-] as const)("beside a hub of %s, a switch of 200 messages takes %i records", async ([version, records, bytes]) => {
+test("a switch of 200 messages takes one small record", async () => {
   const cluster = await HubCluster.open();
-  const other = { version, reads: 3, features: FEATURE_LEVELS[version], state: "starting" };
-  await cluster.store.put("hub/data/cluster/hubs/other", JSON.stringify(other));
   const { engine } = await cluster.join();
   const long = Array.from({ length: 200 }, (_, at) => ({ id: `a${at}`, conversation, text: "Hi" }));
   await engine.append("ann", long);
@@ -207,8 +201,8 @@ test.for([
   const partition = await engine.runner.read(engine.pseudonymOf("ann"), (person) => person.partition);
   const [add, before] = [vi.spyOn(partition, "add"), partition.writer.offset];
   await act(engine, "choose", "a0");
-  expect(add).toHaveBeenCalledTimes(records);
-  expect(partition.writer.offset - before).toBeLessThan(bytes);
+  expect(add).toHaveBeenCalledTimes(1);
+  expect(partition.writer.offset - before).toBeLessThan(1500);
   expect(await listed(engine)).toEqual(idsOf(long));
 });
 

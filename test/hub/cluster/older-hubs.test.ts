@@ -6,8 +6,8 @@ import { type ClusterHub, HubCluster } from "../../support/hub/cluster.ts";
 
 const KEY = "hub/data/cluster/hubs/older";
 const OWNERS = "hub/data/cluster/owners/";
-/** The entry that a hub of 0.5.0 writes. */
-const OLDER = { version: "0.5.0", reads: 3, features: 3, state: "active", url: "http://127.0.0.1:1" };
+/** The entry that a hub of 0.6.0 writes. */
+const OLDER = { version: "0.6.0", reads: 3, features: 4, state: "active", url: "http://127.0.0.1:1" };
 
 const logged = ({ log }: ClusterHub) => log.filter(({ event }) => event === "hub.peer_too_old");
 const owned = ({ engine }: ClusterHub) => engine.status().ownedPartitions;
@@ -20,7 +20,7 @@ test("a hub does not start beside older ones, and changes nothing", async () => 
   await expect(cluster.join()).rejects.toMatchObject({
     code: "CONCORD_MEMBERS_TOO_OLD",
     message: expect.stringContaining(
-      "http://127.0.0.1:1 (0.5.0), one that is starting (0.2.0). Upgrade them to 0.6.0 first",
+      "http://127.0.0.1:1 (0.6.0), one that is starting (0.2.0). Upgrade them to 0.7.0 first",
     ) as string,
   });
   expect(cluster.store.status().revision).toBe(revision);
@@ -49,7 +49,7 @@ test("an older hub that joins later is reported once, and gets no partition when
   await expect.poll(() => [a, b].flatMap(logged)).toHaveLength(2);
   await b.leave();
   expect(owned(a)).toBe(4);
-  expect(logged(a)).toMatchObject([{ level: "error", url: OLDER.url, version: "0.5.0" }]);
+  expect(logged(a)).toMatchObject([{ level: "error", url: OLDER.url, version: "0.6.0" }]);
 });
 
 test("the partitions that an older hub has locked are taken back, with their changes", async () => {
@@ -68,10 +68,10 @@ test("the partitions that an older hub has locked are taken back, with their cha
 test("a feature is unavailable while a hub that lacks it is registered", async () => {
   const cluster = await HubCluster.open();
   const { hubs } = (await cluster.join()).engine;
-  const feature: Feature = { since: "0.6.0", subject: "A poll" };
+  const feature: Feature = { since: "0.7.0", subject: "A poll" };
   await cluster.store.put(KEY, JSON.stringify(OLDER));
   await expect.poll(() => hubs.supports(feature)).toBe(false);
-  expect(() => hubs.require(feature)).toThrow("A poll needs a newer version of these hubs: http://127.0.0.1:1 (0.5.0)");
+  expect(() => hubs.require(feature)).toThrow("A poll needs a newer version of these hubs: http://127.0.0.1:1 (0.6.0)");
   await cluster.store.delete(KEY);
   await expect.poll(() => hubs.supports(feature)).toBe(true);
   expect(() => hubs.require(feature)).not.toThrow();

@@ -1,12 +1,10 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { FEATURE_LEVELS } from "../../../hub/cluster/features.ts";
 import type { Message, MessageChunk } from "../../../hub/client/index.ts";
 import { commitChunks, findRow, type Row } from "../../../hub/history/internal.ts";
 import { importFile } from "../../../hub/history/transfer/import.ts";
 import { temporaryFolder } from "../../support/folder.ts";
-import { HubCluster } from "../../support/hub/cluster.ts";
 import { TestHistory } from "../../support/hub/history.ts";
 import { collect } from "../../support/hub/imports.ts";
 import { Shop } from "../bots/shop.ts";
@@ -95,18 +93,4 @@ test("an export imports whole, with parts, their attachments, versions and the t
   expect(await contentOf("bob")).toEqual(await contentOf("ann"));
   for (const person of ["ann", "bob"]) expect((await hub.chooseVersion(person, "trip", id)).title).toBe("Oslo");
   expect(await contentOf("bob")).toEqual(await contentOf("ann"));
-});
-
-test("no parts are written beside a hub of 0.6.0", async () => {
-  const cluster = await HubCluster.open();
-  const older = { version: "0.6.0", reads: 3, features: FEATURE_LEVELS["0.6.0"], state: "starting" };
-  await cluster.store.put("hub/data/cluster/hubs/older", JSON.stringify(older));
-  const { engine, delivery } = await cluster.join();
-  const tooOld = { code: "CONCORD_MEMBERS_TOO_OLD" };
-  await expect(engine.append("ann", [{ text: "Hi", parts: [SOURCE] }])).rejects.toMatchObject(tooOld);
-  await delivery.endpoints.put("bot", { pull: true });
-  await engine.append("ann", [{ text: "Hi", body: { model: "small" } }], {}, { isByPerson: true });
-  const [turn] = (await delivery.turns.next("bot", { quietMs: 0 })).items;
-  expect([turn!.text, turn!.body, turn!.takesChunks]).toEqual(["Hi", undefined, undefined]);
-  await expect(delivery.turns.reply("bot", { lease: turn!.lease, chunks: [SOURCE] })).rejects.toMatchObject(tooOld);
 });

@@ -41,8 +41,6 @@ const event =
     let { killAfterMs } = site;
     site.killAfterMs = undefined;
     if (shop.full !== undefined) return undefined;
-    // Release 0.5.0 has no such route.
-    if ((await site.call(`GET ${trip(step.human)}`)).status !== 200) return undefined;
     await shop.call(`PUT ${ASSISTANT}`, { pull: true, conversations: [TRIP] });
     const user = userOf(world.facts.chats, step.human);
     if (mayHaveExpired(shop, user.sinceMs)) await remove(shop, user, (line) => shop.call(line), step);
@@ -94,9 +92,8 @@ async function answer(shop: Shop, user: ChatUser, request: Request, { human, cho
     path.map(({ id, text = id }) => text),
   );
   // Each answer begins with a hidden tool call, which only the model may get back.
-  const hasTools = turn.takesChunks === true;
   const results = items.flatMap(({ parts = [] }) => parts.flatMap(({ output }) => output ?? []));
-  const answers = path.flatMap(({ text }) => (hasTools && text !== undefined ? [resultFor(text)] : []));
+  const answers = path.flatMap(({ text }) => (text === undefined ? [] : [resultFor(text)]));
   expectSame("a model gets other results of tools", results, answers);
   const [text, isStopped] = [`CHAT${shop.world.step}a${human}`, choice % 5 === 1];
   const status = isStopped ? "open" : "complete";
@@ -104,7 +101,7 @@ async function answer(shop: Shop, user: ChatUser, request: Request, { human, cho
     { type: "tool-input-available", toolCallId: "call", toolName: "search", input: {} },
     { type: "tool-output-available", toolCallId: "call", output: resultFor(text) },
   ];
-  const reply = { lease, text, status, ...(hasTools && { chunks, repeatTools: true }) };
+  const reply = { lease, text, status, chunks, repeatTools: true };
   add(user, path.at(-1)!, (await shop.call<Message>(`POST ${ASSISTANT}/reply`, reply)).body.id);
   const { body } = await request(`GET ${own(human)}/messages?limit=1000`);
   expectSame("a person gets a hidden result", JSON.stringify(body).match(/RESULT\w+/g) ?? [], []);

@@ -141,10 +141,6 @@ const exportOne: Event = async (shop, step) => {
   return `the shop exports ${person}`;
 };
 
-/** Release 0.3.0 rejects the option. */
-export const offersPartial = async ({ site }: Shop): Promise<boolean> =>
-  (await site.call("GET /people/nobody/messages?partial=true")).status !== 400;
-
 /** Checks that a result names only damaged people as missing, and has everybody else completely. */
 function checkExcept({ world, promises }: Shop, what: string, found: Note[], missing: MissingPerson[] = []): void {
   const names = missing.map(({ person = "" }) => person);
@@ -163,8 +159,7 @@ const exportAll: Event = async (shop, { choice }) => {
   const { world, site, promises } = shop;
   const folder = join(site.folder, "warehouse");
   const client = await site.product.connect({ url: site.url, token: site.tokens.root });
-  const isOffered = await offersPartial(shop);
-  const partial = isOffered && choice % 2 === 1;
+  const partial = choice % 2 === 1;
   const { missing, failure } = await site.product.exportAll(client, folder, undefined, { partial }).then(
     (report) => ({ missing: report.missing, failure: undefined }),
     (error: unknown) => {
@@ -173,13 +168,13 @@ const exportAll: Event = async (shop, { choice }) => {
     },
   );
   await client.close();
-  if (failure !== undefined && (partial || !world.hasDamage || (isOffered && missing === undefined)))
+  if (failure !== undefined && (partial || !world.hasDamage || missing === undefined))
     throw new Violation("isolation", "the export of all fails", failure.message);
   const files = parquetFilesIn(join(folder, "messages"));
   const texts = await Promise.all(files.map((path) => columnOf(join(folder, "messages", path), "text")));
   const found = world.notesIn(texts.join());
   promises.checkNoneRemoved("the export of all", withoutPending(shop, found));
-  if (failure === undefined || isOffered) checkExcept(shop, "the export of all", found, missing);
+  checkExcept(shop, "the export of all", found, missing);
   const isMarked = existsSync(join(folder, "_INCOMPLETE.json"));
   if (isMarked !== (missing !== undefined) || (isMarked && !partial && failure === undefined))
     throw new Violation("removal", "the export of all misreports whether it is complete", JSON.stringify(missing));
@@ -188,7 +183,7 @@ const exportAll: Event = async (shop, { choice }) => {
 
 const query: Event = async (shop, { choice }) => {
   const { world, promises } = shop;
-  const partial = choice % 2 === 1 && (await offersPartial(shop));
+  const partial = choice % 2 === 1;
   const request = { sql: "SELECT left(text, 40) FROM messages", ...(partial && { partial }) };
   const isTroubled = world.hasDamage && !partial;
   const { ok, bytes, body } = await shop.call<{ missing?: MissingPerson[] }>("POST /sql", request, { isTroubled });

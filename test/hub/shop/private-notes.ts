@@ -67,17 +67,11 @@ const write: Event = async (shop, step) => {
   let status = 0;
   const add = async (): Promise<void> => {
     site.killAfterMs = killAfterMs;
-    // Release 0.4.0 has no such route.
-    ({ status } = await shop.call(
-      `POST ${pathOf(person)}/notes`,
-      { id: `n${world.step}`, text: mark },
-      { allows: [404] },
-    ));
+    ({ status } = await shop.call(`POST ${pathOf(person)}/notes`, { id: `n${world.step}`, text: mark }));
     if (before.waitingSince !== undefined && (await find(person))?.waitingSince === undefined)
       throw new Violation("staff", "a private note ends a wait", person);
   };
   checkNoNote("the stream of all people", await streamed(shop, "/events", site.tokens.root, add));
-  if (status === 404) return undefined;
   const isUncertain = status !== 201;
   bookOf(shop).notes.push({ mark, person, historyId: before.historyId, timeMs, step: world.step, isUncertain });
   return `the staff ${isUncertain ? "fails to write" : "writes"} ${mark} about ${person}`;

@@ -1,7 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Turn } from "../../../hub/client/index.ts";
 import { longTextOf } from "./promises.ts";
-import { offersPartial } from "./data-events.ts";
 import { checkNoNote } from "./private-notes.ts";
 import type { Shop } from "./shop.ts";
 import { chosen, type Event, type Events, type Step } from "./step.ts";
@@ -124,7 +123,7 @@ async function retryCampaign(shop: Shop, name: string, request: object): Promise
   for (const { outgoing } of shop.world.notes.values())
     if (outgoing?.campaign === name && outgoing.status === "failed") outgoing.mayRepeat = true;
   // A list of messages fails for a damaged file, unless the caller accepts a partial result.
-  const query = shop.world.hasDamage && (await offersPartial(shop)) ? "?partial=true" : "";
+  const query = shop.world.hasDamage ? "?partial=true" : "";
   const { bytes } = await shop.call(`GET /campaigns/${name}/failed${query}`, undefined, forCampaign(shop, name));
   shop.promises.checkNoneRemoved("the list of failed messages", shop.world.notesIn(String(bytes)));
   await shop.call(`POST /campaigns/${name}/retry`, request, forCampaign(shop, name));

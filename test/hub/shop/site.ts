@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { Agent, type IncomingMessage, request } from "node:http";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -60,19 +60,17 @@ type Product = typeof Server &
   Pick<typeof Client, "connect"> &
   Pick<typeof Store, "Concord">;
 
-/** Release 0.3.0 has the restore in the second of its two files. */
 const ENTRY_POINTS = [
   "node/index.ts",
   "hub/server.ts",
   "hub/delivery/delivery.ts",
   "hub/cli/across/export-all.ts",
   "hub/history/restore-backup.ts",
-  "hub/history/backup/restore.ts",
   "hub/client/index.ts",
 ];
 
 async function load(checkout: string): Promise<Product> {
-  const paths = ENTRY_POINTS.map((path) => join(checkout, path)).filter(existsSync);
+  const paths = ENTRY_POINTS.map((path) => join(checkout, path));
   return Object.assign({}, ...(await Promise.all(paths.map((path): Promise<object> => import(path))))) as Product;
 }
 

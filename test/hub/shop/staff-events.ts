@@ -40,7 +40,7 @@ export class HelpDesk extends MockService {
 
 /** Knows who must hold each history, and what the help desk must be told. A history is identified by its id. */
 export class Staff {
-  /** It is false for a seed without staff, and for release 0.3.0. */
+  /** It is false for a seed without staff. */
   isOffered = false;
   readonly #shop: Shop;
   /** The id of each history when it was last listed, by name. */
@@ -65,7 +65,8 @@ export class Staff {
     const { url, secret } = channels.helpDesk;
     channels.helpDesk.onEvent = (request) => (this.#seen ??= this.#receive(request));
     const types = ["person.handover", "person.handback", "message.received"];
-    this.isOffered = (await site.call("PUT /endpoints/desk", { url: `${url}/desk`, secret, types })).status !== 400;
+    await site.call("PUT /endpoints/desk", { url: `${url}/desk`, secret, types });
+    this.isOffered = true;
     await site.call("PUT /endpoints/other", { url: `${url}/other`, secret, conversations: ["none"] });
   }
 
@@ -332,8 +333,7 @@ const inSeveral =
       const conversation = chosen(waitsOf(info), step);
       if (conversation === undefined) return undefined;
       const patch = { done: true, conversation, seen: info.changed };
-      // Release 0.5.0 rejects the field.
-      const done = await shop.call<PersonInfo>(`PATCH ${path}`, patch, { token: site.tokens.crm, allows: [400] });
+      const done = await shop.call<PersonInfo>(`PATCH ${path}`, patch, { token: site.tokens.crm });
       if (!done.ok) return undefined;
       if (waitsOf(info).length > 1) staff.finishOne(done.body, conversation);
       else staff.apply(done.body, patch);

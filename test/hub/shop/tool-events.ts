@@ -83,9 +83,7 @@ async function work(shop: Shop, handle: ReturnType<typeof shopAgent>["handle"], 
 const errand: Event = async (shop, { human, choice }) => {
   const { site, world } = shop;
   site.killAfterMs = undefined;
-  await using probe = await site.product.connect({ url: site.url, token: site.tokens.bot });
-  // Release 0.6.0 has no such route.
-  if (shop.full !== undefined || !("tool" in probe)) return undefined;
+  if (shop.full !== undefined) return undefined;
   const own = pathOf(`chat:${human}`);
   const decision = DECISIONS[choice % DECISIONS.length]!;
   const killsHub = Math.floor(choice / DECISIONS.length) % 2 === 0;

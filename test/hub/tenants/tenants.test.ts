@@ -1,7 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { FEATURE_LEVELS } from "../../../hub/cluster/features.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { exportKeyOf, temporaryPaths } from "../../support/hub/backups.ts";
 import { skipTime, SLOWLY } from "../../support/hub/clock.ts";
@@ -239,16 +238,12 @@ describe("a tenant", () => {
   });
 });
 
-test("several hubs add a tenant only after the last of 0.6.0 has left, and each then knows it", async () => {
+test("the first tenant raises the history's format, and every hub knows the tenant", async () => {
   const cluster = await HubCluster.open();
-  const key = "hub/data/cluster/hubs/older";
-  const older = { version: "0.6.0", reads: 3, features: FEATURE_LEVELS["0.6.0"], state: "starting" };
-  await cluster.store.put(key, JSON.stringify(older));
   const [first, second] = [await cluster.join(), await cluster.join()];
   const format = async () => ((await cluster.store.read("hub/data/identity"))!.json() as Fields)["format"];
-  expect([(await first.call("PUT /v1/tenants/acme")).code, await format()]).toEqual(["CONCORD_MEMBERS_TOO_OLD", 3]);
-  await cluster.store.delete(key);
-  await expect.poll(async () => (await first.call("PUT /v1/tenants/acme")).status).toBe(200);
+  expect(await format()).toBe(3);
+  expect((await first.call("PUT /v1/tenants/acme")).status).toBe(200);
   expect(await format()).toBe(4);
 
   expect((await second.call("PUT /v1/accounts/acme:sandbox", { type: "sandbox" })).status).toBe(200);

@@ -56,7 +56,7 @@ export async function storeCall(
     if (row === undefined || messageOf(row).parts === undefined) return { run: false, errorText: ANSWERED };
     await commitToAnswer(context, person, row, chunks);
   } else {
-    const reply = withFormat(context, { lease: lease.id, index, chunks: [] });
+    const reply = withFormat({ lease: lease.id, index, chunks: [] });
     const { status } = await storeReply(context, person, lease, reply, options, (old) =>
       storedPieces(context, person, old, chunks, show, []),
     );

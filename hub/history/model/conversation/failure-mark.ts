@@ -1,7 +1,7 @@
 import type { Message } from "../schema.ts";
 
-// A message's `recordFailure` is stored as a property of its metadata, because that is where the stored messages of
-// 0.6.0 have it, and where a hub of 0.6.0 looks for it (ADR 73).
+// A message's `recordFailure` is stored as a property of its metadata, because that is where the messages that
+// earlier releases stored have it.
 
 const MARK = "concordChat";
 

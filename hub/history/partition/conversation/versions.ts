@@ -1,5 +1,4 @@
 import { ConcordError, invalidArgument } from "../../../../common/errors.ts";
-import { SWITCHES } from "../../../cluster/features.ts";
 import { personSlice } from "../../../load/time-slices.ts";
 import type { StoredBranch } from "../../model/conversation/details.ts";
 import type { Switch } from "../../model/conversation/switch.ts";
@@ -221,8 +220,7 @@ function prepareSwitch(
       shown: chosen && { branch: chosen.branch, positions: positionsOf(chosen.rows) },
     };
     const changes = [...changesOf(record, new Map([details, ...all].map((row) => [row.position, row])))];
-    if (services.hubs.supports(SWITCHES)) person.commitSwitch(record, changes);
-    else for (const change of changes) person.commit(change);
+    person.commitSwitch(record, changes);
     services.answerers?.stopAnswers(person.existingKey.id, stored.name, changed - 1);
     return storedIn(stored.name, person.tail.rows.get(details.position));
   };
