@@ -36,7 +36,7 @@ import { createLog, openLog } from "./storage/wal/open.ts";
 import type { WalOptions } from "./storage/wal/options.ts";
 import type { PeerCredentials, PeerSecret } from "./transport/credentials.ts";
 import { NetworkDiscovery } from "./transport/discovery/network-discovery.ts";
-import { PeerQuestions, RETENTION_KIND } from "./transport/questions.ts";
+import { PeerQuestions } from "./transport/questions.ts";
 import { TcpTransport } from "./transport/tcp/transport.ts";
 import type { PeerStatistics } from "./transport/tcp/statistics.ts";
 
@@ -104,7 +104,7 @@ export interface Assembled {
 
 /** This question has no schema, because loading the validator would slow the start of every store. */
 const RETENTION: PeerQuestion<null, RetentionSetting> = {
-  kind: RETENTION_KIND,
+  kind: "retention",
   isQuestion: (body) => body === null,
   isReply: isRetentionSetting,
 };

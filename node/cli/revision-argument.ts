@@ -49,7 +49,7 @@ export async function revisionOf(
 async function boundsByBothClocks(timeMs: number, options: ClientOptions): Promise<Bounds> {
   const sentMs = Date.now();
   const bounds = await boundsAt(timeMs, options);
-  const { clockMs = sentMs } = bounds;
+  const { clockMs } = bounds;
   const skewMs = clockMs - Math.min(Math.max(clockMs, sentMs), Date.now());
   if (Math.abs(skewMs) <= CLOCK_TOLERANCE_MS) return { ...bounds, skewMs: 0 };
   const { earliest, latest } = await boundsAt(timeMs + skewMs, options);

@@ -10,7 +10,7 @@ import {
 } from "./handshake.ts";
 
 const HELLO: Hello = {
-  protocolVersion: 5,
+  protocolVersion: 6,
   minimumVersion: 1,
   groupId: 7,
   clusterId: "00000000000000aa",
@@ -25,7 +25,7 @@ const HELLO: Hello = {
 const RESPONSES: readonly HelloResponse[] = [
   {
     type: "accepted",
-    protocolVersion: 5,
+    protocolVersion: 6,
     clusterId: "00000000000000aa",
     member: { id: "0000000000000002", name: "m2" },
     adopted: true,
@@ -63,8 +63,8 @@ describe("hello", () => {
   });
 
   it.each([
-    [{ protocolVersion: 9, minimumVersion: 7 }, "Peer speaks protocol versions 7 to 9, expected 5 to 6"],
-    [{ protocolVersion: 0, minimumVersion: 1 }, "Peer speaks protocol versions 1 to 0, expected 5 to 6"],
+    [{ protocolVersion: 9, minimumVersion: 8 }, "Peer speaks protocol versions 8 to 9, expected 6 to 7"],
+    [{ protocolVersion: 0, minimumVersion: 1 }, "Peer speaks protocol versions 1 to 0, expected 6 to 7"],
     [{ from: { id: "", name: "m1" } }, "Hello has no sender id"],
     [{ from: { id: "0000000000000001", name: "x".repeat(257) } }, "Field has 257 bytes; the limit is 256"],
     [{ tokenHash: new Uint8Array(65) }, "Field has 65 bytes; the limit is 64"],

@@ -1,3 +1,4 @@
+import { InvariantError } from "../../common/assert.ts";
 import type { MemberId } from "../raft/types.ts";
 import { ByteReader, ByteWriter, CodecError } from "./bytes.ts";
 import { type Card, decodeCard, encodeCard } from "./card.ts";
@@ -8,18 +9,20 @@ import { type Card, decodeCard, encodeCard } from "./card.ts";
  * A hello is written in the layout of its `minimumVersion`, so that every compatible peer can read it.
  */
 
-/** The newest version of the peer protocol this program speaks. */
-export const PROTOCOL_VERSION = 6;
-/** The oldest version of the peer protocol this program still speaks. Releases 0.5.0 and 0.6.0 both have it. */
-export const PROTOCOL_VERSION_MIN = 5;
-/** The first version that proves a supported release, and machine version 3. Its messages are those of version 5. */
-export const RELEASE_VERSION = 6;
-/** The first layout of a hello that has `givenId`. Release 0.6.0 also writes the layout before it. */
+/**
+ * The newest version of the peer protocol this program speaks. Every minor release raises it, even if no message
+ * changes, so that a later release can refuse its predecessors by their handshake alone (adr/0088).
+ */
+export const PROTOCOL_VERSION = 7;
+/** The oldest version of the peer protocol this program still speaks, which is that of 0.7.0. */
+export const PROTOCOL_VERSION_MIN = 6;
+/** The first layout of a hello that has `givenId`. Refused releases up to 0.6.0 also write the layout before it. */
 const GIVEN_ID_VERSION = 2;
 
 /** Returns the oldest supported peer protocol version that implies support for this machine version. */
 export function protocolOf(machineVersion: number): number {
-  return machineVersion <= 2 ? PROTOCOL_VERSION_MIN : machineVersion + 3;
+  if (machineVersion <= 3) return PROTOCOL_VERSION_MIN;
+  throw new InvariantError(`Machine version ${machineVersion} needs a peer protocol version of its own`);
 }
 
 /** Every release rejects a hello of an unknown version with this text, so it is part of the protocol. */

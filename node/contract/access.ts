@@ -141,9 +141,7 @@ export const TenantInfo = Type.Object({
   usage: Type.Object({
     keys: Type.Integer(),
     bytes: Type.Integer(),
-    historyBytes: Type.Optional(
-      Type.Integer({ description: "Measured at this member; older releases do not report it" }),
-    ),
+    historyBytes: Type.Optional(Type.Integer({ description: "Measured at this member" })),
   }),
   epoch: Epoch,
 });

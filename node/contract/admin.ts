@@ -75,7 +75,7 @@ export const MemberStatus = Type.Object({
   databaseBytes: Type.Integer(),
   alarms: Type.Array(Type.String()),
   certificateNotAfter: Type.String({ description: "Expiry of the server certificate, RFC 3339; empty without TLS" }),
-  /** The remaining fields are optional because the operator may encounter older members that lack them. */
+  /** The remaining fields are optional so that `concord status` and the operator can name a member that is too old. */
   departedIds: Type.Optional(
     Type.Array(Type.String(), {
       description: "The last members that the cluster removed by itself, to repair or replace them",
@@ -103,8 +103,7 @@ export const MemberStatus = Type.Object({
       certificates: CertificateRules,
       unknownNames: Type.Optional(
         Type.Array(Type.String(), {
-          description:
-            "Up to 20 common names that have used the default user at this member. Members that omit this do not support `rejectUnknown`",
+          description: "Up to 20 common names that have used the default user at this member",
         }),
       ),
     }),
@@ -201,10 +200,7 @@ export type TransferRequest = Static<typeof TransferRequest>;
 export const TransferAnswer = Type.Object({ leaderId: Type.String() });
 export type TransferAnswer = Static<typeof TransferAnswer>;
 
-/**
- * A hash of the keys at a revision, as if compacted there, which is equal on all members. Older members also hash the
- * history since their own `compactRevision`, so they are comparable only with each other.
- */
+/** A hash of the keys at a revision, as if compacted there, which is equal on all members. */
 export const HashAnswer = Type.Object({
   revision: Type.Integer(),
   compactRevision: Type.Integer({
@@ -212,8 +208,7 @@ export const HashAnswer = Type.Object({
   }),
   hashedFrom: Type.Optional(
     Type.Integer({
-      description:
-        "The oldest revision that the hash covers; compare only hashes that agree on it. Members before 0.2.0 omit it and report it as compactRevision",
+      description: "The oldest revision that the hash covers; compare only hashes that agree on it",
     }),
   ),
   hash: Type.String(),

@@ -1,14 +1,11 @@
 import { type Static, Type } from "typebox";
 
-/** Only `audit` depends on the member. The console of 0.6.0 hides the pages of features that are not listed. */
-export const CONSOLE_FEATURES = ["folders", "cluster", "revisions", "queues", "queries", "access", "audit"] as const;
-
 /** `console/about.json`, which the page loads before sign-in. */
 export const About = Type.Object({
   name: Type.String({ description: "Name of the cluster" }),
   label: Type.String({ description: "Value of --console-label; empty if it is not set" }),
   version: Type.String({ description: "Version of the responding member" }),
-  features: Type.Array(Type.String(), { description: CONSOLE_FEATURES.join(", ") }),
+  features: Type.Array(Type.String(), { description: "Contains `audit` if the member can read its audit log" }),
   links: Type.Array(Type.Object({ name: Type.String(), url: Type.String() }), {
     description: "Value of --console-links",
   }),

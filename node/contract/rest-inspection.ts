@@ -48,9 +48,7 @@ export const RevisionsAtTime = Type.Object({
   earliest: Type.Integer({ minimum: 1, description: "The store had at least this revision at that time" }),
   latest: Type.Integer({ minimum: 1, description: "The store had at most this revision at that time" }),
   oldest: ChangeOrigins.properties.oldest,
-  clockMs: Type.Optional(
-    Type.Integer({ description: "The member's clock in Unix milliseconds, to compare with yours" }),
-  ),
+  clockMs: Type.Integer({ description: "The member's clock in Unix milliseconds, to compare with yours" }),
   revision: Revision,
 });
 export type RevisionsAtTime = Static<typeof RevisionsAtTime>;

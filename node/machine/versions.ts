@@ -2,8 +2,8 @@
  * The machine version that gives facts their own fields, which version 2 keeps in fields that mean something else.
  * The code that serves only older versions is in folders named `version2` (adr/0092).
  *
- * A field of this version is written only once the cluster has been raised to it, so that 0.6.0 can read everything
- * until then. A command that sets one must require this version in `versionOf`.
+ * A field of this version is written only once the cluster has been raised to it, because all members must apply
+ * an entry in the same way. A command that sets one must require this version in `versionOf`.
  */
 export const TYPED_STATE_VERSION = 3;
 

@@ -115,14 +115,17 @@ describe("the files of a replica", () => {
 });
 
 describe("a note", () => {
-  it.each([
+  it.each<[note: string, text: string, expected: RegExp, form?: string]>([
     ["member-id", "00000000000000a1 00000000000000a2", /^00000000000000a1 00000000000000a2$/],
     ["name", "höst-1", /^höst-1$/],
-    ["former-id", "00000000000000a1", /^[\da-f]{16}$/],
+    ["former-id", "00000000000000a1", /^00000000000000a1$/],
     ["former-id", "", /^$/],
-  ])("keeps its meaning with any flipped bit: %s %s", (note, text, expected) => {
+    ["former-id", "00000000000000a1", /^[\da-f]{16}$/, "plain"],
+    ["former-id", "", /^$/, "plain"],
+  ])("keeps its meaning with any flipped bit: %s %s %s", (note, text, expected, form = "") => {
     const notes = new NoteFiles(new NodeDisk(), root);
-    notes.write(note, text);
+    if (form === "plain") writeFileSync(join(root, note), `${text}\n`);
+    else notes.write(note, text);
     const bytes = readFileSync(join(root, note));
     for (let bit = 0; bit < 8 * bytes.length; bit += 1) {
       writeFileSync(join(root, note), bytes.with(bit >> 3, bytes[bit >> 3]! ^ (1 << (bit % 8))), { flag: "r+" });

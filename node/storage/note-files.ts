@@ -7,7 +7,7 @@ import type { Disk } from "./disk.ts";
 export const NOTE_DRAFT = "note.tmp";
 /** Stands in for a former ID that cannot be read. Real IDs have 63 bits. */
 export const UNKNOWN_ID = "ffffffffffffffff";
-/** Release 0.6.0 reads this note too, so it is a plain line. */
+/** Releases up to 0.7.0 wrote this note as a plain line. */
 const FORMER_ID = "former-id";
 
 const lineOf = (text: string): string => `${text} ${crc32(Buffer.from(text)).toString(16).padStart(8, "0")}\n`;
@@ -49,7 +49,7 @@ export class NoteFiles {
   /** The note is durable when this returns. A power cut before that leaves the old text or the new one. */
   write(note: string, text: string): void {
     const draft = join(this.#directory, NOTE_DRAFT);
-    this.#disk.writeFileDurably(draft, Buffer.from(note === FORMER_ID ? `${text}\n` : lineOf(text).repeat(2)));
+    this.#disk.writeFileDurably(draft, Buffer.from(lineOf(text).repeat(2)));
     this.#disk.renameDurably(draft, join(this.#directory, note));
   }
 }

@@ -10,7 +10,7 @@ const B = { id: "000000000000000b", name: "b" };
 const RAISED = { ...CLUSTER, memberId: A.id, memberName: A.name, minimumVersion: protocolOf(2) };
 const BEHIND = { ...CLUSTER, memberId: B.id, memberName: B.name };
 const TOO_OLD =
-  'Member "b" runs Concord 0.4.0 or older, but a rolling upgrade must start from 0.6.0. Upgrade every member to 0.6.0 first, or stop all members and then start them with the new version';
+  'Member "b" runs Concord 0.6.0 or older, but a rolling upgrade must start from 0.7.0. Upgrade every member to 0.7.0 first, or stop all members and then start them with the new version';
 
 function respond(requested: Hello, removed = false): HelloResponse {
   const nothing = (): void => undefined;
@@ -27,16 +27,22 @@ function respond(requested: Hello, removed = false): HelloResponse {
 }
 
 describe("a member at machine version 2", () => {
-  it("requires protocol 5 in every hello", () => {
+  it("requires protocol 6 in every hello", () => {
     const hellos = [sessionHello(RAISED, B), sessionHello(RAISED, { ...B, drawnId: A.id }), probeHello(RAISED, 2)];
-    expect(hellos.map(({ minimumVersion }) => minimumVersion)).toEqual([5, 5, 5]);
+    expect(hellos.map(({ minimumVersion }) => minimumVersion)).toEqual([6, 6, 6]);
   });
 
   it("accepts a member that has not applied the version change yet", () => {
     expect(respond(sessionHello(BEHIND, A)).type).toBe("accepted");
   });
 
-  it.each([1, 4])("rejects protocol %i, regardless of which side dials", (protocolVersion) => {
+  it("speaks protocol 6 with a member of 0.7.0", () => {
+    const response = respond({ ...sessionHello(BEHIND, A), protocolVersion: 6, minimumVersion: 5 });
+    expect(response).toMatchObject({ type: "accepted", protocolVersion: 6 });
+    expect(checkResponse(BEHIND, A, response, undefined)).toEqual({ type: "accepted" });
+  });
+
+  it.each([1, 4, 5])("rejects protocol %i, regardless of which side dials", (protocolVersion) => {
     expect(respond({ ...sessionHello(BEHIND, A), protocolVersion })).toEqual({ type: "refused", reason: TOO_OLD });
     expect(respond({ ...probeHello(BEHIND), protocolVersion })).toMatchObject({ reply: { reason: TOO_OLD } });
     const accepted = {
@@ -51,11 +57,11 @@ describe("a member at machine version 2", () => {
 
   it("explains why an older release rejects its hello, but not why a newer one does", () => {
     const decision = (range: string) => {
-      const reason = `Peer speaks protocol versions 5 to 6, expected ${range}`;
+      const reason = `Peer speaks protocol versions 6 to 7, expected ${range}`;
       return checkResponse(RAISED, B, { type: "refused", reason }, undefined);
     };
-    expect(decision("1 to 4")).toMatchObject({ reason: TOO_OLD });
-    expect(decision("7 to 8")).toMatchObject({ reason: "Peer speaks protocol versions 5 to 6, expected 7 to 8" });
+    expect(decision("1 to 5")).toMatchObject({ reason: TOO_OLD });
+    expect(decision("8 to 9")).toMatchObject({ reason: "Peer speaks protocol versions 6 to 7, expected 8 to 9" });
   });
 
   it("refuses the card of protocol 4, but asks for it, so that it never founds a second cluster", () => {

@@ -35,12 +35,6 @@ export function meetingHello(identity: TransportIdentity, card: Card): Hello {
   return { ...hello(identity, "meeting", ANYBODY), minimumVersion: MEETING_VERSION, card };
 }
 
-/** Returns why a member is refused whose release is older than 0.6.0, and speaks this protocol version at most. */
-export function olderReleaseRefusal(name: string, protocolVersion: number): string {
-  const version = protocolVersion === PROTOCOL_VERSION_MIN ? "0.5.0" : "0.4.0 or older";
-  return `${olderReleaseText(`Member "${name}"`, version)}. ${UPGRADE_STEP}`;
-}
-
 export function isOlderReleaseRefusal(reason: string): boolean {
   return reason.endsWith(UPGRADE_STEP);
 }
@@ -215,7 +209,8 @@ function isTooOld(identity: TransportIdentity, peer: Pick<Hello, "protocolVersio
 
 /** A supported release is too old only for a cluster that has raised its machine version. */
 function tooOld(name: string, protocolVersion: number): string {
-  if (protocolVersion < PROTOCOL_VERSION_MIN) return olderReleaseRefusal(name, protocolVersion);
+  if (protocolVersion < PROTOCOL_VERSION_MIN)
+    return `${olderReleaseText(`Member "${name}"`, "0.6.0 or older")}. ${UPGRADE_STEP}`;
   return `member "${name}" runs a release that is too old for this cluster: upgrade it`;
 }
 

@@ -5,13 +5,10 @@ import type { MemberId } from "../raft/types.ts";
 /** Size limit of a question or reply. They share a connection with heartbeats, which must not be delayed long. */
 export const ASIDE_BYTES_MAX = 512 << 10;
 
-/** Every member has answered this kind since 0.6.0, from before its first connection. */
-export const RETENTION_KIND = "retention";
-
 export type AsideOutcome = "sent" | "dropped";
 
 /** A question has a `kind`. A reply has the `id` of its question, and a `body` or the reason why it has none. */
-export interface Aside {
+interface Aside {
   readonly id: number;
   readonly kind?: unknown;
   readonly body?: unknown;
@@ -91,7 +88,7 @@ export class PeerQuestions implements Peers {
   }
 }
 
-export function readAside(payload: Uint8Array): Aside | undefined {
+function readAside(payload: Uint8Array): Aside | undefined {
   if (payload.length > ASIDE_BYTES_MAX) return undefined;
   try {
     const aside = JSON.parse(new TextDecoder().decode(payload)) as Partial<Aside> | null;

@@ -278,7 +278,7 @@ export const CODEC_TARGETS: readonly FuzzTarget[] = [
       }),
       encodeHelloResponse({
         type: "accepted",
-        protocolVersion: 5,
+        protocolVersion: 6,
         clusterId: A,
         member: { id: A, name: "m1" },
         adopted: true,

@@ -87,7 +87,7 @@ test("about.json has the label and the links, no token, and no audit without a l
     name: "concord",
     label: "production",
     version: "0.0.0-test",
-    features: ["folders", "cluster", "revisions", "queues", "queries", "access"],
+    features: [],
     links: [{ name: "Grafana", url: "https://grafana.example.org/d?a=b" }],
   });
 });

@@ -2,7 +2,7 @@ import { Type } from "typebox";
 import { clusterName } from "../../config/cluster-name.ts";
 import type { Configuration } from "../../config/configuration.ts";
 import { linkOf } from "../../config/values.ts";
-import { About, CONSOLE_FEATURES } from "../../contract/console.ts";
+import { About } from "../../contract/console.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { CONSOLE_HEADERS, type ConsoleFiles, CONTENT_TYPES, PAGE } from "../../../common/console-files.ts";
 import {
@@ -69,7 +69,7 @@ const about = endpoint({
       ...clusterName(configuration),
       label: configuration.consoleLabel,
       version: context.version,
-      features: CONSOLE_FEATURES.filter((name) => name !== "audit" || exchange.services.authorizer.audit.isReadable),
+      features: exchange.services.authorizer.audit.isReadable ? ["audit"] : [],
       links: configuration.consoleLinks.flatMap((link) => linkOf(link) ?? []),
     };
     exchange.send(body, CONSOLE_HEADERS);

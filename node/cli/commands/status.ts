@@ -176,7 +176,7 @@ export function joiningText({ members, size, departures = [] }: Health): string 
   ].join("");
 }
 
-/** This is not a finding, because clients of 0.6.0 reject an unknown finding code. */
+/** This is not a finding, because released clients reject an unknown finding code. */
 function compactionText(members: readonly MemberHealth[]): string {
   const names = members.filter(({ retention }) => retention === "everything").map(({ name }) => name);
   if (names.length === 0) return "";

@@ -18,9 +18,6 @@ export interface Head {
   readonly isForwarded?: boolean;
 }
 
-/** Members of release 0.1.0 ignore `Forwarded`, and treat requests to these host names as local and privileged. */
-const LOOPBACK_HOST = /^(localhost|127\.0\.0\.1|\[::1\])(:\d+)?$/;
-
 /** Sends requests to one member. After `CONCORD_UNREACHABLE`, the request may be retried on another member. */
 export class Member {
   readonly name: string;
@@ -93,10 +90,8 @@ export class Member {
   }
 
   #optionsOf({ isForwarded = false, headers, ...head }: Head): Head {
-    const { host } = this.#route;
-    if (!isForwarded) return { ...head, headers: { ...headers, host } };
-    const anonymous = { forwarded: "for=unknown", host: LOOPBACK_HOST.test(host) ? "concord-console" : host };
-    return { ...head, headers: { ...headers, ...anonymous } };
+    const forwarded = isForwarded && { forwarded: "for=unknown" };
+    return { ...head, headers: { ...headers, host: this.#route.host, ...forwarded } };
   }
 
   #connect(): Promise<Socket> {

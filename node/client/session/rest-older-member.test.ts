@@ -7,12 +7,8 @@ const codeOf = (code: ErrorCode, message: string): ErrorCode =>
 
 test.each<[ErrorCode, string]>([
   ["CONCORD_NOT_FOUND", "There is nothing at POST /api/v1/merge/k"],
-  ["CONCORD_URI_TOO_LONG", "The address has 12068 bytes, at most 8192 are allowed"],
   ["CONCORD_INVALID_ARGUMENT", 'Unknown query parameter "where", expected key, rangeEnd, prefix'],
-  ["CONCORD_INVALID_ARGUMENT", "The body is not as expected: /success/0/add schema is false"],
-  ["CONCORD_INVALID_ARGUMENT", "The body is not as expected: /success/0/put/keepTtl schema is false"],
-  ["CONCORD_INVALID_ARGUMENT", "The body is not as expected: /success/0/txn/compare/0/count schema is false"],
-])("reports a 0.1.0 member as too old if it responds with %s: %s", (code, message) => {
+])("reports a member as too old if it responds with %s: %s", (code, message) => {
   expect(codeOf(code, message)).toBe("CONCORD_UNIMPLEMENTED");
 });
 

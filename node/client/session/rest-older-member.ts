@@ -1,14 +1,12 @@
 import { ConcordError, type ErrorCode } from "../../../common/errors.ts";
 
-/** The messages with which a member rejects unknown features. Release 0.1.0 has no error code for this. */
+/** The messages with which a member rejects a route or a parameter that it does not know. */
 const UNKNOWN: Partial<Record<ErrorCode, RegExp>> = {
   CONCORD_NOT_FOUND: /^There is nothing at /,
-  CONCORD_URI_TOO_LONG: /at most 8192 are allowed$/,
-  CONCORD_INVALID_ARGUMENT:
-    /^Unknown query parameter |^The body is not as expected: [^,]*\/(add|count|holder|keepTtl)( schema is false)?$/,
+  CONCORD_INVALID_ARGUMENT: /^Unknown query parameter /,
 };
 
-/** This client sends only routes, parameters and fields that exist, so a member that does not know one is older. */
+/** This client sends only routes and parameters that exist, so a member that does not know one is older. */
 export function blameOlderMember(error: ConcordError, url: string): ConcordError {
   if (UNKNOWN[error.code]?.test(error.message) !== true) return error;
   return new ConcordError(

@@ -1,4 +1,3 @@
-import { rejectJsonPatch } from "../../contract/json-patch.ts";
 import type { MergeRequest } from "../../contract/wire/query-types.ts";
 import type { SessionRequest } from "../../contract/wire/types.ts";
 import { send, type StoreBackend } from "./backend.ts";
@@ -47,8 +46,6 @@ export function mergeOf(key: Bytes, patch: object | string, options: MergeOption
   rejectUnset(options, "where", "a filter");
   const { where, ttlMs } = options;
   const bytes = bytesOf(typeof patch === "string" || isBytes(patch) ? patch : exactJson("patch", patch));
-  // Members check this too, but one before 0.2.0 would silently replace the document with the list of operations.
-  rejectJsonPatch(bytes);
   return {
     type: "merge",
     key: bytesOf(key),

@@ -5,7 +5,7 @@ import { notices } from "./notices.ts";
 function messages(differences: readonly Partial<MemberHealth>[], more: Partial<ClusterInfo> = {}): readonly string[] {
   const members = ["a", "b", "c"].map((name, at): MemberHealth => {
     const own = { id: name, name, role: "follower", answers: true } as const;
-    return { ...own, peerUrls: [], clientUrls: [], alarms: [], state: "running", version: "0.6.0", ...differences[at] };
+    return { ...own, peerUrls: [], clientUrls: [], alarms: [], state: "running", version: "0.7.0", ...differences[at] };
   });
   return notices({ revision: 1, awaited: [], members, now: 0, flags: "", ...more }, []).map(({ message }) => message);
 }
@@ -28,7 +28,7 @@ test("what waits for the machine version is named once every member supports a n
   const at = (machineVersion: number) => ({ machineVersion, machineVersionMax: 3 });
   expect(messages([at(2), at(2), at(2)])).toEqual([expect.stringMatching(/version 2\..* version 3: TTLs that count/)]);
   expect(messages([at(1), at(1), at(1)])).toEqual([expect.stringContaining("users, counters, TTLs")]);
-  // The third member runs 0.6.0, has not applied the raise yet, or has no data.
+  // The third member has not reported its versions, has not applied the raise yet, or has no data.
   expect(messages([at(2), at(2)])).toEqual([]);
   expect(messages([at(3), at(3), at(2)])).toEqual([]);
   expect(messages([{ ...at(1), state: "waiting" }, at(1), at(1)])).toEqual([]);

@@ -2,16 +2,16 @@ import { expect, test } from "vitest";
 import { assess } from "./assess.ts";
 import type { MemberHealth } from "./health.ts";
 
-const TOO_OLD = "a runs Concord 0.5.0, but a rolling upgrade must start from 0.6.0";
+const TOO_OLD = "a runs Concord 0.6.0, but a rolling upgrade must start from 0.7.0";
 
 test.each([
-  ["0.6.0", "healthy", "2 of 2 members are healthy"],
-  ["0.7.0", "degraded", TOO_OLD],
+  ["0.7.0", "healthy", "2 of 2 members are healthy"],
+  ["0.8.0", "degraded", TOO_OLD],
   ["0.10.0", "degraded", TOO_OLD],
-])("a member of 0.5.0 is named, and beside one of %s the cluster is %s", (other, state, summary) => {
+])("a member of 0.6.0 is named, and beside one of %s the cluster is %s", (other, state, summary) => {
   const nowhere = { answers: true, peerUrls: [], clientUrls: [], alarms: [] };
   const members: MemberHealth[] = [
-    { ...nowhere, id: "a", name: "a", role: "leader", version: "0.5.0" },
+    { ...nowhere, id: "a", name: "a", role: "leader", version: "0.6.0" },
     { ...nowhere, id: "b", name: "b", role: "follower", version: other },
   ];
   const health = assess({ members, revision: 1, awaited: [], now: 0, flags: "" });

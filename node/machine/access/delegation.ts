@@ -28,7 +28,8 @@ export function mayChange(
   };
   const mayReplace = (old: AccessObject | undefined, next: AccessObject | undefined): boolean =>
     isSelfService(actor, old, next) || (administers(old, next) && isWithin(old) && isWithin(next));
-  // On members of 0.6.0, a deleted user's certificate authenticates as this fallback user, unless its name belongs to a tenant.
+  // A deleted user's certificate once authenticated as this fallback user. The rule remains because `apply` checks it,
+  // and a stored entry must have the same outcome in every release.
   const heir = table.get("user", table.get("setting", CERTIFICATE_USER_SETTING)?.value ?? "");
   const bequeaths = deletes.some(({ kind, name }) => kind === "user" && !isTenantsName(table, name));
   if (bequeaths && !isWithin(heir)) return false;

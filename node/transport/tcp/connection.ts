@@ -25,10 +25,6 @@ const KEEP_ALIVE_MS = 15_000;
  * failure is detected promptly.
  */
 export class Connection {
-  /** The negotiated peer protocol version; 0 before the handshake. */
-  protocolVersion = 0;
-  /** Whether the peer is known to run a supported release. Only then does the connection carry messages. */
-  isAdmitted = false;
   readonly #socket: Socket;
   readonly #limits: TransportLimits;
   readonly #groupId: number;

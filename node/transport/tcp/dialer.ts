@@ -18,9 +18,9 @@ export interface DialerEvents {
   onUp(connection: Connection): void;
   onDown(connection: Connection): void;
   /** The peer writes over our connection until it has its own. */
-  onFrame(connection: Connection, payload: Uint8Array): void;
+  onFrame(payload: Uint8Array): void;
   onAside(payload: Uint8Array): void;
-  onReceiving(connection: Connection): void;
+  onReceiving(): void;
   /** Called when the peer responds to a ping. */
   onRoundTrip(durationMs: number): void;
   onRemoved(): void;
@@ -128,7 +128,6 @@ export class Dialer {
 
   #check(peer: Peer, responded: Handshake): void {
     const { connection, response } = responded;
-    if (response.type === "accepted") connection.protocolVersion = response.protocolVersion;
     const decision = checkResponse(this.#context.identity(), peer, response, responded.certificateName);
     if (decision.type === "accepted") {
       this.#becomeConnected(connection);
@@ -150,11 +149,11 @@ export class Dialer {
     this.#urlIndex -= 1;
     connection.becomeSession({
       onFrame: (kind, payload) => {
-        if (kind === "message") this.#events.onFrame(connection, payload);
+        if (kind === "message") this.#events.onFrame(payload);
         else if (kind === "aside") this.#events.onAside(payload);
         else connection.destroy(`the peer sent a ${kind} after its handshake`);
       },
-      onReceiving: () => this.#events.onReceiving(connection),
+      onReceiving: () => this.#events.onReceiving(),
       onRoundTrip: (durationMs) => this.#events.onRoundTrip(durationMs),
       onEnd: (reason) => {
         this.#connection = undefined;

@@ -246,7 +246,6 @@ export class Listener {
         const { hello, answer } = this.#respond(kind, payload, caller);
         connection.send("answer", [encodeHelloResponse(answer)]);
         if (answer.type === "accepted" && hello !== undefined && this.#settlePending(accepted)) {
-          connection.protocolVersion = answer.protocolVersion;
           this.#events.onSession(hello, connection);
           return;
         }

@@ -14,7 +14,7 @@ import { payloadLength } from "./frame.ts";
 import { type TransportLimits, transportLimits } from "./limits.ts";
 import { Listener } from "./listener.ts";
 import { meet, probe } from "./probe.ts";
-import { ReleaseCheck } from "./release-check.ts";
+import { Refusals } from "./refusals.ts";
 import { NameResolver } from "./resolver.ts";
 import {
   countConnection,
@@ -65,7 +65,7 @@ export class TcpTransport implements Transport {
   readonly #unreachable = new Set<MemberId>();
   readonly #probes = new Set<() => void>();
   readonly #dialContext: DialContext;
-  readonly #releases: ReleaseCheck;
+  readonly #refusals: Refusals;
   #identity: TransportIdentity;
   #handler: TransportHandler | undefined;
   #heart: NodeJS.Timeout | undefined;
@@ -82,11 +82,7 @@ export class TcpTransport implements Transport {
       credentials: options.tls,
       resolver: options.resolver ?? new NameResolver(),
     };
-    this.#releases = new ReleaseCheck({
-      limits: this.#limits,
-      logger: options.logger,
-      deliver: (from, payload) => this.#deliver(from, payload),
-    });
+    this.#refusals = new Refusals(options.logger);
     const context = {
       limits: this.#limits,
       credentials: options.tls,
@@ -182,12 +178,9 @@ export class TcpTransport implements Transport {
     }
   }
 
-  /**
-   * Sends a frame that bypasses the handler, even if it is dropped. A busy connection is reserved for Raft. A refused
-   * member gets asides too, so that its status shows this member's report of the refusal.
-   */
+  /** Sends a frame that bypasses the handler, even if it is dropped. A busy connection is reserved for Raft. */
   sendAside(to: MemberId, payload: Uint8Array): AsideOutcome {
-    const connection = this.#dialers.get(to)?.connection ?? this.#links.get(to)?.incoming;
+    const connection = this.#connectionTo(to);
     if (connection === undefined || connection.ended) return "dropped";
     const hasSpace = connection.bufferedBytes + ASIDE_BYTES_MAX < this.#limits.bufferBytesMax / 2;
     return hasSpace && connection.send("aside", [payload]) ? "sent" : "dropped";
@@ -198,7 +191,7 @@ export class TcpTransport implements Transport {
   }
 
   refusals(): readonly string[] {
-    return this.#releases.refusals;
+    return this.#refusals.messages;
   }
 
   probe(
@@ -277,15 +270,14 @@ export class TcpTransport implements Transport {
       onUp: (connection) => {
         this.#link(peer.id).outgoing = connection;
         countConnection(this.#counters.get(peer.id));
-        this.#releases.begin(connection, peer);
       },
       onDown: (connection) => this.#onEnd(peer.id, connection),
-      onFrame: (connection, payload) => this.#onMessage(peer.id, connection, payload),
-      onAside: (payload) => this.#onAside(peer.id, payload),
-      onReceiving: (connection) => this.#onReceiving(peer.id, connection),
+      onFrame: (payload) => this.#deliver(peer.id, payload),
+      onAside: (payload) => this.#options.onAside?.(peer.id, payload),
+      onReceiving: () => this.#handler?.onReceiving?.(peer.id),
       onRoundTrip: (durationMs) => this.#options.onRoundTrip?.(peer.id, durationMs),
       onRemoved: () => this.#handler?.onRemoved(),
-      onRefused: (reason) => this.#releases.report(reason),
+      onRefused: (reason) => this.#refusals.report(reason),
     });
     this.#dialers.set(peer.id, dialer);
     this.#counters.set(peer.id, newCounters());
@@ -317,8 +309,8 @@ export class TcpTransport implements Transport {
     if (hello.kind === "session" && !this.#links.has(hello.from.id) && this.#links.size >= this.#limits.sessionsMax)
       return { type: "refused", reason: `too many members are connected; the limit is ${this.#limits.sessionsMax}` };
     const response = respondToHello(this.#identity, handler, hello, certificateName);
-    if (response.type === "refused") this.#releases.report(response.reason);
-    else if (response.type === "probed") this.#releases.report(response.reply.reason);
+    if (response.type === "refused") this.#refusals.report(response.reason);
+    else if (response.type === "probed") this.#refusals.report(response.reply.reason);
     return response;
   }
 
@@ -330,15 +322,14 @@ export class TcpTransport implements Transport {
     countConnection(this.#counters.get(from));
     connection.becomeSession({
       onFrame: (kind, payload) => {
-        if (kind === "message") this.#onMessage(from, connection, payload);
-        else if (kind === "aside") this.#onAside(from, payload);
+        if (kind === "message") this.#deliver(from, payload);
+        else if (kind === "aside") this.#options.onAside?.(from, payload);
         else connection.destroy(`the peer sent a ${kind} after its handshake`);
       },
-      onReceiving: () => this.#onReceiving(from, connection),
+      onReceiving: () => this.#handler?.onReceiving?.(from),
       onRoundTrip: (durationMs) => this.#options.onRoundTrip?.(from, durationMs),
       onEnd: () => this.#onEnd(from, connection),
     });
-    this.#releases.begin(connection, hello.from);
     // A member has only one connection to us, so an older one is half-open. That happens when a host loses power and
     // the member comes back elsewhere. Our outgoing connection leads to the same dead host.
     if (previous !== undefined) {
@@ -362,24 +353,7 @@ export class TcpTransport implements Transport {
 
   /** A newly adopted member does not know its peers' URLs yet, so it responds over their connections. */
   #connectionTo(member: MemberId): Connection | undefined {
-    const outgoing = this.#dialers.get(member)?.connection;
-    if (outgoing?.isAdmitted === true) return outgoing;
-    const incoming = this.#links.get(member)?.incoming;
-    return incoming?.isAdmitted === true ? incoming : undefined;
-  }
-
-  #onMessage(from: MemberId, connection: Connection, payload: Uint8Array): void {
-    if (connection.isAdmitted) this.#deliver(from, payload);
-    else this.#releases.hold(connection, payload);
-  }
-
-  #onReceiving(from: MemberId, connection: Connection): void {
-    if (connection.isAdmitted) this.#handler?.onReceiving?.(from);
-  }
-
-  #onAside(from: MemberId, payload: Uint8Array): void {
-    this.#releases.receive(from, payload);
-    this.#options.onAside?.(from, payload);
+    return this.#dialers.get(member)?.connection ?? this.#links.get(member)?.incoming;
   }
 
   #deliver(from: MemberId, payload: Uint8Array): void {
@@ -404,10 +378,10 @@ export class TcpTransport implements Transport {
   }
 
   #beat(): void {
-    this.#releases.beat();
     // The handler may have admitted a removed member for a while.
     for (const id of this.#links.keys()) this.#dropIfRemoved(id);
     const now = performance.now();
+    this.#refusals.forgetBefore(now - 2 * this.#limits.pingIntervalMs);
     const elapsedMs = now - this.#lastBeat;
     this.#lastBeat = now;
     // If this process was stalled, incoming data has not been read yet, so do not count the time against peers.

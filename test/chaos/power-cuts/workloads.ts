@@ -180,8 +180,7 @@ export const WORKLOADS = {
       // Without its note, a replica draws a name that ends in six random digits.
       requireAllowed(replicaName(directory.path).replace(/^[\w-]+-[\da-f]{6}$/, ""), allowed);
       requireAllowed(notes.read("seen-cluster"), allowed);
-      // A repair needs a former ID, but not the right one.
-      requireAllowed(notes.read("former-id").replace(/^[\da-f]{16}$/, ID), allowed);
+      requireAllowed(notes.read("former-id"), allowed);
     },
   },
   "cluster start": writes("abc", 60),

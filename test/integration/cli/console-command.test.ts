@@ -97,12 +97,12 @@ test("does not give proxied clients the permissions of a local connection to the
   );
 });
 
-test("sends no origin, referrer or cookie, and a released member recognizes a remote client by the host", async () => {
+test("sends no origin, referrer or cookie, and marks the request of a remote client as forwarded", async () => {
   const url = await oddMember(({ headers }, response) => response.end(JSON.stringify(headers)));
   const { base } = await start(url, "--console-origins=https://ops.example.org");
   const headers = { origin: "https://ops.example.org", referer: `${base}/console/`, cookie: "a=b" };
   const seen = (await bodyOf(`${base}/admin/v1/status`, { headers })) as object;
-  expect(seen).toMatchObject({ host: "concord-console", forwarded: "for=unknown" });
+  expect(seen).toMatchObject({ forwarded: "for=unknown" });
   expect(Object.keys(seen).filter((name) => name in headers)).toEqual([]);
 });
 

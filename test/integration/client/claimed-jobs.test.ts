@@ -180,7 +180,7 @@ test("a worker watches the queue once its store turns out not to choose jobs", a
   expect([claimJobs.mock.calls.length, errors]).toEqual([1, []]);
 });
 
-test("workers at all members, and one that claims in txns as 0.6.0 does, run each job once", async () => {
+test("workers at all members, and one that claims in txns, run each job once", async () => {
   const cluster = await ServerCluster.start(SILENT_LOGGER);
   onTestFinished(() => cluster.stop());
   const stores = await Promise.all([...cluster.urls.map((url) => clientOf(url)), clientOf(cluster.urls[0]!, "rest")]);

@@ -195,7 +195,7 @@ describe("over the network", () => {
     expect(await raising).toEqual({ machineVersion: 3 });
   });
 
-  // Over REST, a worker marks its lease and its delays as those of 0.6.0 do.
+  // Over REST, a worker marks its lease and its delays as it does under machine version 2.
   test.for([
     ["session", false],
     ["rest", true],

@@ -252,7 +252,7 @@ it("a member with a fixed list and a member of an older release decline", async 
   expect(await meet(a, await listen(older))).toEqual({
     type: "declined",
     reason:
-      "runs a release that does not support join. Upgrade every member to 0.6.0 first, or stop all members and then start them with the new version",
+      "runs a release that does not support join. Upgrade every member to 0.7.0 first, or stop all members and then start them with the new version",
   });
 });
 

@@ -113,7 +113,7 @@ async function client(member: Member): Promise<{ socket: Socket; closed: Promise
 }
 
 /** Makes the member dial a raw TCP server as member 9, and returns the connection once the hello has arrived. */
-async function dialedBy(member: Member): Promise<{ socket: Socket; received: () => string }> {
+async function dialedBy(member: Member): Promise<Socket> {
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
   const urls = [`http://127.0.0.1:${(server.address() as AddressInfo).port}`];
@@ -121,10 +121,9 @@ async function dialedBy(member: Member): Promise<{ socket: Socket; received: () 
   const [socket] = (await once(server, "connection")) as [Socket];
   server.close();
   onTestFinished(() => void socket.destroy());
-  const pieces: Buffer[] = [];
-  socket.on("error", () => undefined).on("data", (bytes: Buffer) => pieces.push(bytes));
+  socket.on("error", () => undefined);
   await once(socket, "data");
-  return { socket, received: () => Buffer.concat(pieces).toString("latin1") };
+  return socket;
 }
 
 const frame = (kind: FrameKind, payload: Uint8Array): Buffer =>
@@ -133,57 +132,30 @@ const frame = (kind: FrameKind, payload: Uint8Array): Buffer =>
 const helloTo = (member: Member): Uint8Array =>
   encodeHello(sessionHello(identity(9), { id: member.id, name: member.name }));
 
-describe("a peer of an earlier release", () => {
-  const refusal = (version: string): string =>
-    `Member "${identity(9).memberName}" runs Concord ${version}, but a rolling upgrade must start from 0.6.0. Upgrade every member to 0.6.0 first, or stop all members and then start them with the new version`;
-  const hello = (to: Member, protocolVersion: number): Buffer =>
-    frame("hello", encodeHello({ ...sessionHello(identity(9), to), protocolVersion, minimumVersion: 1 }));
-  const message = (content: string): Buffer => frame("message", Buffer.from(content));
+describe("a peer of 0.6.0", () => {
+  const refusal = `Member "${identity(9).memberName}" runs Concord 0.6.0 or older, but a rolling upgrade must start from 0.7.0. Upgrade every member to 0.7.0 first, or stop all members and then start them with the new version`;
 
-  /** Waits until the member has asked `count` times which release this is, and returns the frame of the reply. */
-  async function reply(received: () => string, fields: object, count = 1): Promise<Buffer> {
-    const ids = () => [...received().matchAll(/"id":(-\d+),"kind":"retention"/g)].map(([, id]) => Number(id));
-    await until(() => ids().length >= count);
-    return frame("aside", Buffer.from(JSON.stringify({ id: ids()[0], ...fields })));
-  }
-
-  it("is admitted if it replies as 0.6.0 does, and its messages until then are delivered in order", async () => {
-    const a = await start(1, { pingIntervalMs: 20 });
-    const { socket, received } = await client(a);
-    socket.write(Buffer.concat([hello(a, 5), message("first")]));
-    const answer = await reply(received, { body: null }, 2);
-    expect([a.transport.connected(idOf(9)), a.recorder.frames]).toEqual([false, []]);
-    socket.write(Buffer.concat([message("second"), answer, message("third")]));
-    await expect.poll(() => a.recorder.frames.map((each) => each.split(":")[1])).toEqual(["first", "second", "third"]);
-    expect([a.transport.connected(idOf(9)), a.refusals()]).toEqual([true, []]);
-  });
-
-  it.each(["dials", "is dialed"])("of 0.5.0 that %s gets no messages through, and is logged once", async (side) => {
-    const a = await start(1, { pingIntervalMs: 20 });
-    const { socket, received } = side === "dials" ? await client(a) : await dialedBy(a);
-    const member = { id: idOf(9), name: identity(9).memberName };
-    const accepted = { type: "accepted", protocolVersion: 5, clusterId: identity(9).clusterId, member } as const;
-    socket.write(
-      side === "dials" ? hello(a, 5) : frame("answer", encodeHelloResponse({ ...accepted, adopted: false })),
-    );
-    socket.write(message("before"));
-    socket.write(Buffer.concat([await reply(received, { failure: "unsupported" }), message("after")]));
-    await expect.poll(() => a.refusals()).toEqual([refusal("0.5.0")]);
-    const { length } = received();
-    await until(() => received().length > length + 5 * FRAME_HEADER_BYTES);
-    expect([a.transport.send(idOf(9), [Buffer.of(1)]), a.transport.connected(idOf(9))]).toEqual([false, false]);
-    expect([a.recorder.frames, a.log.filter((line) => line.includes("peer.too_old")).length]).toEqual([[], 1]);
-    socket.destroy();
-    await expect.poll(() => a.refusals()).toEqual([]);
-  });
-
-  it("of protocol 4 is refused in the handshake, and learns why", async () => {
+  it("that dials gets no message through, learns why, and is logged once", async () => {
     const a = await start(1);
-    const { socket, received, closed } = await client(a);
-    socket.write(hello(a, 4));
-    await closed;
-    expect(received()).toContain(refusal("0.4.0 or older"));
-    expect(a.refusals()).toEqual([refusal("0.4.0 or older")]);
+    const hello = encodeHello({ ...sessionHello(identity(9), a), protocolVersion: 5, minimumVersion: 1 });
+    for (let attempt = 0; attempt < 2; attempt += 1) {
+      const { socket, received, closed } = await client(a);
+      socket.write(Buffer.concat([frame("hello", hello), frame("message", Buffer.from("early"))]));
+      await closed;
+      expect(received()).toContain(refusal);
+    }
+    expect([a.refusals(), a.recorder.frames]).toEqual([[refusal], []]);
+    expect(a.log.filter((line) => line.includes("peer.too_old"))).toHaveLength(1);
+  });
+
+  it("that is dialed is reported until it is gone", async () => {
+    const a = await start(1, { pingIntervalMs: 20 });
+    const socket = await dialedBy(a);
+    const reason = "Peer speaks protocol versions 6 to 7, expected 1 to 5";
+    socket.write(frame("answer", encodeHelloResponse({ type: "refused", reason })));
+    await until(() => a.log.some((line) => line.includes("peer.too_old")));
+    expect(a.log.join()).toContain(JSON.stringify({ event: "peer.too_old", reason: refusal }));
+    await expect.poll(() => a.refusals()).toEqual([]);
   });
 });
 
@@ -217,7 +189,7 @@ describe("unknown clients on the peer port", () => {
     [
       "a hello with a newer protocol",
       frame("hello", Buffer.from("0900090000000000", "hex")),
-      "Peer speaks protocol versions 9 to 9, expected 5 to 6",
+      "Peer speaks protocol versions 9 to 9, expected 6 to 7",
     ],
     ["a truncated hello", frame("hello", Buffer.from("01000100000000", "hex")), "Ends at byte 7"],
   ])("that send %s get the reason for the rejection", async (_, bytes, reason) => {

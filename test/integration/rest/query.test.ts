@@ -94,7 +94,7 @@ describe("queries over REST", () => {
       expect(response.status).toBe(400);
       expect(await response.json()).toMatchObject({
         type: "urn:concord:error:CONCORD_ROWS_UNREAD",
-        // Clients of 0.6.0 take a response with an unknown code for that of a proxy, and would connect again.
+        // REST reports the general code here, and the exact one in `type`.
         code: "CONCORD_INVALID_ARGUMENT",
       });
     }

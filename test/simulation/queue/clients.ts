@@ -15,7 +15,7 @@ const MAX_ATTEMPTS = 3;
 
 type Done = Extract<Outcome, { ok: true }>;
 
-/** A producer, and workers that complete, delay, release and abandon their jobs. One of them claims as 0.6.0 does. */
+/** A producer, and workers that complete, delay, release and abandon their jobs. One of them claims in txns. */
 export class QueueClients {
   readonly #simulation: Simulation;
   readonly #random: Prng;

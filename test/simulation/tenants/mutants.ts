@@ -49,7 +49,7 @@ const MUTANTS: readonly Omit<Mutant, "settings">[] = [
     file: "node/machine/queue-steps.ts",
     find: "store.machineVersion >= TYPED_STATE_VERSION && isAffordable(",
     replace: "isAffordable(",
-    why: "Before the raise, a member applies a claim that the members of 0.6.0 reject",
+    why: "Before the raise, a member applies a claim that machine version 2 rejects",
     seed: 1,
   },
   {
