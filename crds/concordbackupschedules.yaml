@@ -192,7 +192,7 @@ spec:
                       type: integer
                       minimum: 1
                       maximum: 1000
-                      description: Number of backups to keep. Default 7.
+                      description: Number of backups to keep. Default 7, or no limit if `maxAgeSeconds` is set.
                     maxAgeSeconds:
                       type: integer
                       minimum: 60

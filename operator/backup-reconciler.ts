@@ -145,6 +145,7 @@ export class BackupReconciler {
       image,
       clusterId: status.clusterID ?? "",
       members: running,
+      readyMembers: members.filter(({ state }) => state === "Ready").map((member) => member.name),
       tlsSecret: secretForBackups(info),
       awaitedBackup: isBootstrapping ? info.spec.bootstrap?.restore?.backupRef?.name : undefined,
       pods: backupPodsOf(info.spec),

@@ -117,7 +117,7 @@ export class BackupEnd {
     if (command === undefined) return false;
     const state = await stateAt({
       name: admin.url,
-      read: async () => untilSilent(await admin.snapshot(), SILENCE_MS),
+      read: async () => untilSilent(await admin.snapshot({ stale: true }), SILENCE_MS),
     }).catch((cause: unknown) => {
       throw new ConcordError("CONCORD_UNREACHABLE", `Cannot read the state of ${admin.url}: ${String(cause)}`, {
         cause,

@@ -121,11 +121,17 @@ async function* untilAborted(chunks: AsyncIterable<Uint8Array>, signal: AbortSig
 async function restore(
   from: Source,
   dataDir: string,
-): Promise<Pick<DrillReport, "clusterId" | "revision" | "keys"> & { readonly hash: string }> {
+): Promise<Pick<DrillReport, "clusterId" | "revision" | "keys" | "stale"> & { readonly hash: string }> {
   const initialCluster = [{ name: NAME, peerUrls: ["http://localhost:2380"] }];
   const cluster = { initialCluster, clusterUid: "", revisionBump: 0, newCredentials: false };
   const options = { ...cluster, from, dataDir, name: NAME };
-  const machine = await readMachine(options);
+  const { machine, isStale } = await readMachine(options);
   const { revision, keys } = await writeMember(options, machine);
-  return { clusterId: machine.retiredIds.at(-1) ?? "", revision, keys, hash: hashOf(machine) };
+  return {
+    clusterId: machine.retiredIds.at(-1) ?? "",
+    revision,
+    keys,
+    hash: hashOf(machine),
+    ...(isStale && { stale: true }),
+  };
 }

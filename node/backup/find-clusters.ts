@@ -84,13 +84,22 @@ export async function findClusters(
   const errors = await relevantErrors(folder, results);
   const problems = errors.map(({ message }) => message);
   const denials = errors.filter(isUnpermitted).length;
-  const known = mergeClusters(results.flatMap(({ found }) => found ?? [])).map((each) => ({
+  const known = mergeClusters(withoutStale(results.flatMap(({ found }) => found ?? []))).map((each) => ({
     ...each,
     archive: archives.find(({ clusterId }) => clusterId === each.clusterId),
   }));
   const related = known.map((each): FoundCluster => {
-    const { clusterId, path, from, to, isShipping } = each;
-    return { clusterId, path, from, to, ...relationsOf(each, known), ...originOf(each), isShipping };
+    const { clusterId, path, from, to, isShipping, stale } = each;
+    return {
+      clusterId,
+      path,
+      from,
+      to,
+      ...relationsOf(each, known),
+      ...originOf(each),
+      isShipping,
+      ...(stale === true && { stale }),
+    };
   });
   // A cluster that was replaced is older, whatever its clock showed.
   const heads = headsOf(related.map((each) => ({ ...each, reachesTarget: true }))).map(({ clusterId }) => clusterId);
@@ -109,6 +118,12 @@ export async function findClusters(
     problems: problems.toSorted(),
     ...(denials > 0 && denials === problems.length && { denied: "read" }),
   };
+}
+
+/** A stale backup may be from the wrong side of a conflict, so it counts only if its cluster has no current one. */
+function withoutStale(backups: readonly Found[]): readonly Found[] {
+  const current = new Set(backups.filter(({ stale }) => stale !== true).map(({ clusterId }) => clusterId));
+  return backups.filter(({ stale, clusterId }) => stale !== true || !current.has(clusterId));
 }
 
 /** Lifecycle rules archive old backups. Such a backup matters only if no readable one with data was written later. */
@@ -171,9 +186,9 @@ async function continuousBackup(folder: Folder, archive: Archive, isShipping: bo
 }
 
 async function fullBackup(folder: Folder, path: string): Promise<Found> {
-  const { clusterId, cluster, index, revision, wallTimeMs: timeMs } = await headerOf(folder, path);
+  const { clusterId, cluster, index, revision, wallTimeMs: timeMs, isStale: stale } = await headerOf(folder, path);
   const point = { index, revision, timeMs };
-  return { clusterId, path, from: point, to: point, ancestors: [], state: cluster, isShipping: false };
+  return { clusterId, path, from: point, to: point, ancestors: [], state: cluster, isShipping: false, stale };
 }
 
 async function headerOf(folder: Folder, path: string): Promise<SnapshotState> {

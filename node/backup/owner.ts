@@ -58,7 +58,7 @@ const ADVICE = "Choose another name, or replace it with --overwrite";
 /**
  * Writes a backup without losing the one that has its name (adr/0038). That of an unrelated cluster stops the save, and
  * one that may have writes which this cluster lacks is set aside. Credentials that may not read cannot check this, so
- * they write with a warning.
+ * they write with a warning. A stale backup is always checked, and replaces only another stale one.
  *
  * @param saved - the state that is being saved, or only the id of a cluster that is not Concord's
  */
@@ -68,6 +68,7 @@ export async function writeBackup(
   saved: SnapshotState | string,
   { overwrite = false, warn = (message) => process.emitWarning(message), env = process.env }: Replacing = {},
 ): Promise<void> {
+  if (typeof saved !== "string" && saved.isStale) return writeGuarded(location, bytes, saved, { warn, env });
   if (overwrite) return location.write(bytes);
   if (!(await stateAt(location).then(() => false, isForbidden)))
     return writeGuarded(location, bytes, saved, { warn, env });
@@ -115,15 +116,21 @@ function writeGuarded(
  * @throws ConcordError `CONCORD_FILE_FAILED` unless it is of the saved cluster, an ancestor or a descendant.
  */
 async function relativeAt(source: Source, saved: SnapshotState | string): Promise<SnapshotState | undefined> {
+  const isStale = typeof saved !== "string" && saved.isStale;
+  const advice = isStale ? "Save the stale backup to a new file" : ADVICE;
   const existing = await stateAt(source).catch((cause: unknown) => {
     if (!ConcordError.is(cause)) throw cause;
-    const message = `Nothing was saved or replaced: ${cause.message}. ${ADVICE}`;
+    const message = `Nothing was saved or replaced: ${cause.message}. ${advice}`;
     throw new ConcordError("CONCORD_FILE_FAILED", message, { cause });
   });
+  if (isStale && existing?.isStale === false) {
+    const message = `Cannot overwrite "${source.name}": a stale backup never replaces a current one. ${advice}`;
+    throw new ConcordError("CONCORD_FILE_FAILED", message);
+  }
   const clusterId = typeof saved === "string" ? saved : saved.clusterId;
   if (existing === undefined || existing.clusterId === clusterId) return existing;
   if (typeof saved !== "string" && (continues(saved, existing) || continues(existing, saved))) return existing;
-  const message = `Cannot overwrite "${source.name}": it is a backup of cluster ${existing.clusterId}, not ${clusterId}. ${ADVICE}`;
+  const message = `Cannot overwrite "${source.name}": it is a backup of cluster ${existing.clusterId}, not ${clusterId}. ${advice}`;
   throw new ConcordError("CONCORD_FILE_FAILED", message);
 }
 

@@ -77,7 +77,7 @@ export async function restoreMember(options: RestoreOptions): Promise<Restored |
       "CONCORD_USAGE",
       `"${name}" is not a member of the new cluster; add it to --initial-cluster`,
     );
-  const machine = await readMachine(options);
+  const { machine } = await readMachine(options);
   const restoredOn = machine.members().find(({ learner }) => !learner)?.name ?? name;
   if (restoredOn === name) return writeMember(options, machine);
   const directory = await openRestoredDirectory(options.dataDir);
@@ -117,7 +117,9 @@ export async function writeMember(options: RestoreOptions, machine: Machine): Pr
 }
 
 /** Loads a backup and converts its state into that of a new cluster. */
-export async function readMachine(options: RestoreOptions): Promise<Machine> {
+export async function readMachine(
+  options: RestoreOptions,
+): Promise<{ readonly machine: Machine; readonly isStale: boolean }> {
   const { from, initialCluster, revisionBump, clusterUid, newCredentials = false } = options;
   const restoration = {
     ...restoredMembers(initialCluster, () => systemEnvironment.randomId()),
@@ -129,10 +131,13 @@ export async function readMachine(options: RestoreOptions): Promise<Machine> {
     restoredAtMs: Date.now(),
   };
   let restorer: MachineRestorer<Machine> | undefined;
-  await readSnapshotFile(from, (header) => (restorer = machineRestorer(BACKUP_MACHINE, header.machine, restoration)));
+  const file = await readSnapshotFile(
+    from,
+    (header) => (restorer = machineRestorer(BACKUP_MACHINE, header.machine, restoration)),
+  );
   try {
     if (restorer === undefined) throw new CodecError("It is empty");
-    return restorer.finish();
+    return { machine: restorer.finish(), isStale: file.header.isStale === true };
   } catch (error) {
     throw unreadable(from.name, error);
   }

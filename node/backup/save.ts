@@ -8,6 +8,8 @@ import { Measured, SnapshotCheck, type SnapshotState } from "./snapshot-file.ts"
 export interface SaveOptions extends Replacing {
   /** Receives the number of bytes that have arrived. */
   readonly report?: (bytes: number) => void;
+  /** Whether the snapshot was requested without a quorum. A member of 0.7.0 does not mark it. */
+  readonly stale?: boolean;
 }
 
 /**
@@ -42,14 +44,15 @@ export async function saveSnapshot(
       if (next.done !== true) head.push(next.value);
     }
     const { clusterId, revision } = state;
+    const isStale = state.isStale || options.stale === true;
     const location = locationFor(state);
     const { name } = location;
     const snapshot = concatenated(head, chunks);
     const stored = new Measured(packed(location, snapshot));
-    await writeBackup(location, stored, state, options);
+    await writeBackup(location, stored, { ...state, isStale }, options);
     // If the reader stopped early, the backup is incomplete too.
     check.finish();
-    return { file: name, ...stored.measure(), clusterId, revision };
+    return { file: name, ...stored.measure(), clusterId, revision, ...(isStale && { stale: true }) };
   } catch (error) {
     if (ConcordError.is(error)) throw error;
     const cause = error instanceof Error ? error : new Error(String(error));

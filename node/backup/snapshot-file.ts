@@ -37,6 +37,8 @@ export interface SnapshotInfo {
   readonly sealKeyId: string | undefined;
   /** The version of the snapshot format, and the program that saved the file. */
   readonly format: { readonly version: number; readonly savedBy: "concord" | "etcdctl" };
+  /** Set if it was taken without a quorum, and may lack acknowledged writes. */
+  readonly stale?: true;
   readonly clusterId: string;
   /** The last included entry. Between two members, the higher term and then the higher index is more up to date. */
   readonly lastEntry: { readonly term: Term; readonly index: Index };
@@ -171,6 +173,7 @@ export async function verifySnapshotFile(location: Source): Promise<SnapshotInfo
     sha256,
     sealKeyId,
     format: { version: SNAPSHOT_VERSION, savedBy },
+    ...(header.isStale === true && { stale: true }),
     clusterId: header.clusterId,
     lastEntry: { term: header.snapshot.term, index: header.snapshot.index },
     revision: machine.revision,
@@ -209,11 +212,12 @@ export class SnapshotCheck {
 export interface SnapshotState extends Meta {
   readonly clusterId: string;
   readonly index: Index;
+  readonly isStale: boolean;
 }
 
 /** @throws CorruptPageError */
-export function stateOf({ clusterId, snapshot, machine }: SnapshotHeader): SnapshotState {
-  return { ...decodeMeta(machine, Machine.versionMax), clusterId, index: snapshot.index };
+export function stateOf({ clusterId, snapshot, machine, isStale = false }: SnapshotHeader): SnapshotState {
+  return { ...decodeMeta(machine, Machine.versionMax), clusterId, index: snapshot.index, isStale };
 }
 
 /** Converts decoding and decompression errors to a ConcordError. Other errors, including bugs, pass through. */

@@ -14,6 +14,7 @@ import {
 import { AuditPage, type AuditQuery } from "../contract/audit.ts";
 import { ConcordError } from "../../common/errors.ts";
 import { StoreStatus } from "../contract/rest.ts";
+import { unconfirmedBackup } from "../contract/unconfirmed-backup.ts";
 import { AccessClient } from "./access-client.ts";
 import { change, type JsonCaller, jsonCaller, post } from "./admin-call.ts";
 import { HttpConnection, type Call, type CallOptions, type ConnectionOptions } from "./http-connection.ts";
@@ -183,16 +184,38 @@ export class AdminClient {
   }
 
   /**
-   * Streams a snapshot. Read the stream to its end or destroy it. Its frames carry their own checksums.
+   * Streams a snapshot that includes every write that was acknowledged before the call, or fails. Read the stream to
+   * its end or destroy it. Its frames carry their own checksums.
    *
-   * @param options - with `diverged`, a member that has stopped serving in a conflict sends its data too
+   * @param options - with `stale`, a member without a quorum sends the data that it has. With `diverged`, so does a
+   * member that has stopped serving in a conflict.
    */
-  snapshot(options: CallOptions & { readonly diverged?: boolean } = {}): Promise<Readable> {
-    const { diverged = false, ...rest } = options;
-    return this.#connection.stream(
-      { method: "GET", path: `/admin/v1/snapshot${diverged ? "?diverged=true" : ""}` },
-      rest,
-    );
+  async snapshot(
+    options: CallOptions & { readonly stale?: boolean; readonly diverged?: boolean } = {},
+  ): Promise<Readable> {
+    const { stale = false, diverged = false, ...rest } = options;
+    const open = (query: string): Promise<Readable> =>
+      this.#connection.stream({ method: "GET", path: `/admin/v1/snapshot${query}` }, rest);
+    if (diverged) return open("?diverged=true");
+    try {
+      return await open(`?stale=${stale}`);
+    } catch (error) {
+      // A member of 0.7.0 rejects the parameter, and does not ask a quorum itself.
+      if (!ConcordError.is(error) || error.code !== "CONCORD_INVALID_ARGUMENT") throw error;
+    }
+    if (!stale) await this.#confirmQuorum(rest);
+    return open("");
+  }
+
+  /** The readiness probe makes a linearizable read, and needs no permission. */
+  async #confirmQuorum(options: CallOptions): Promise<void> {
+    try {
+      await this.#connection.call({ method: "GET", path: "/readyz?exclude=indexes" }, options);
+    } catch (error) {
+      if (!ConcordError.is(error) || error.details["status"] !== 503) throw error;
+      const { details } = error;
+      throw unconfirmedBackup(new ConcordError("CONCORD_NO_LEADER", `${this.url} is not ready`, { details }));
+    }
   }
 
   /**

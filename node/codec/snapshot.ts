@@ -14,6 +14,8 @@ import { fingerprint, type PageFingerprint, PageSum } from "./page-hash.ts";
  *     page     1 (u8) │ page number u53 │ length u32 │ bytes │ CRC u32                       any number of times
  *     trailer  2 (u8) │ number of pages u53 │ their bytes u53 │ hash of all pages u64 │ CRC u32
  *
+ * The highest bit of the group marks a stale backup. Earlier releases ignore a backup's group, so they can restore it.
+ *
  * Each CRC continues the one before it, so a record is valid only at its position. The stream is split at any byte;
  * chunk boundaries are independent of records.
  *
@@ -39,6 +41,8 @@ export interface SnapshotHeader {
   readonly snapshot: SnapshotMeta;
   /** State machine metadata, opaque to the codec. */
   readonly machine: Uint8Array;
+  /** Marks a backup that was taken without a quorum, and may lack acknowledged writes. */
+  readonly isStale?: boolean;
 }
 
 export interface SnapshotPage {
@@ -47,6 +51,7 @@ export interface SnapshotPage {
 }
 
 const MAGIC = new TextEncoder().encode("CONCSNAP");
+const STALE_BIT = 2 ** 31;
 const PAGE_TAG = 1;
 const TRAILER_TAG = 2;
 const PREFIX_BYTES = MAGIC.length + 1 + 4;
@@ -92,7 +97,7 @@ export class SnapshotEncoder {
   constructor(header: SnapshotHeader, options: { readonly chunkBytes?: number } = {}) {
     this.#chunkBytes = options.chunkBytes ?? SNAPSHOT_CHUNK_BYTES;
     this.#chunk = new Uint8Array(this.#chunkBytes);
-    const body = new ByteWriter().u32(header.groupId).id(header.clusterId);
+    const body = new ByteWriter().u32(header.groupId + (header.isStale === true ? STALE_BIT : 0)).id(header.clusterId);
     writeSnapshotMeta(body, header.snapshot);
     body.bytes(header.machine);
     this.#write(this.#writer.raw(MAGIC).u8(SNAPSHOT_VERSION).bytes(body.view()).view());
@@ -345,10 +350,10 @@ function recordLength(bytes: Uint8Array): number | undefined {
 
 function readHeader(record: Uint8Array): SnapshotHeader {
   const reader = new ByteReader(record.subarray(PREFIX_BYTES));
-  const groupId = reader.u32();
+  const group = reader.u32();
   const clusterId = reader.id();
   const snapshot = readSnapshotMeta(reader);
   const machine = copyBytes(reader.bytes());
   reader.end();
-  return { groupId, clusterId, snapshot, machine };
+  return { groupId: group % STALE_BIT, clusterId, snapshot, machine, ...(group >= STALE_BIT && { isStale: true }) };
 }

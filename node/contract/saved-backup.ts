@@ -8,6 +8,7 @@ export const SavedBackup = Type.Object({
   sha256: Type.String(),
   clusterId: Type.String(),
   revision: Type.Integer(),
+  stale: Type.Optional(Type.Boolean({ description: "Set if it was taken without a quorum, and may lack writes" })),
 });
 export type SavedBackup = Static<typeof SavedBackup>;
 
@@ -58,6 +59,8 @@ const FoundCluster = Type.Object({
   uid: Type.Optional(Type.String()),
   /** Whether its continuous backup was seen to grow. */
   isShipping: Type.Boolean(),
+  /** Set if the cluster has only backups that were taken without a quorum. */
+  stale: Type.Optional(Type.Boolean()),
 });
 export type FoundCluster = Static<typeof FoundCluster>;
 
@@ -86,6 +89,8 @@ const DrillReport = Type.Object({
    * and then only the cluster's checksums of the pages and entries were compared.
    */
   hashedRevision: Type.Optional(Type.Integer()),
+  /** Set if the backup was taken without a quorum, and may lack writes. */
+  stale: Type.Optional(Type.Boolean()),
   /** The time that the restore took, and the time of the whole drill. */
   restoreSeconds: Type.Number(),
   seconds: Type.Number(),

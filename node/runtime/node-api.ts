@@ -367,9 +367,9 @@ export interface NodeApi {
   /**
    * Pages of a frozen state, framed and checksummed (codec/snapshot.ts), for backups.
    *
-   * @param options - `diverged` also reads a member that has stopped serving in a conflict, to recover from its data
+   * @param mode - `current` by default
    */
-  snapshot(options?: { readonly diverged: boolean }): AsyncIterable<Uint8Array>;
+  snapshot(mode?: SnapshotMode): AsyncIterable<Uint8Array>;
   /**
    * Streams the locally applied log after an entry, then follows new entries (codec/log-stream.ts), for continuous
    * backups. Ends when this member stops or loses contact with the cluster.
@@ -386,3 +386,11 @@ export interface NodeApi {
   /** Resolves when the member can serve: linearizable reads work and bootstrap is complete. */
   ready(options?: RequestOptions): Promise<void>;
 }
+
+/**
+ * - `current` includes every write that was acknowledged before the call, or fails.
+ * - `local` is this member's state without a quorum's confirmation, as etcd's `Snapshot` call defines it.
+ * - `stale` is the same state, but marked as a backup that may lack acknowledged writes.
+ * - `diverged` is like `stale`, and also reads a member that has stopped serving in a conflict.
+ */
+export type SnapshotMode = "current" | "local" | "stale" | "diverged";

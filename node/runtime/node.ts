@@ -34,6 +34,7 @@ import type {
   ReadLevel,
   ReadOptions,
   RequestOptions,
+  SnapshotMode,
   Watch,
   WatchRequest,
 } from "./node-api.ts";
@@ -45,10 +46,13 @@ import type { Replica } from "./replica/replica.ts";
 import { admitWrite, readWithinMemory } from "./response-memory.ts";
 import type { Done } from "./settled.ts";
 import { RunningWatch } from "./watches/running-watch.ts";
+import { unconfirmedBackup } from "../contract/unconfirmed-backup.ts";
 import { backupChunks } from "./replica/snapshot-chunks.ts";
 import { decompressRow, type ValueCompression } from "./value-compression.ts";
 
 const TIMEOUT_MS = 5_000;
+/** This is less than a client's timeout, so that the client gets the reason of a failure. */
+const BACKUP_TIMEOUT_MS = 4_000;
 
 /** Promise-based facade over the callback-based member, for the APIs and embedding programs. */
 export class ConcordNode implements NodeApi {
@@ -278,14 +282,19 @@ export class ConcordNode implements NodeApi {
     }
   }
 
-  async *snapshot(options?: { readonly diverged: boolean }): AsyncIterable<Uint8Array> {
-    const replica = options?.diverged === true ? this.#replica() : this.#serving();
+  async *snapshot(mode: SnapshotMode = "current"): AsyncIterable<Uint8Array> {
+    if (mode === "current")
+      await this.barrier({ timeoutMs: BACKUP_TIMEOUT_MS }).catch((error: unknown) => {
+        const isUnconfirmed = ConcordError.is(error) && ["CONCORD_NO_LEADER", "CONCORD_TIMEOUT"].includes(error.code);
+        throw isUnconfirmed ? unconfirmedBackup(error) : error;
+      });
+    const replica = mode === "diverged" ? this.#replica() : this.#serving();
     while (!replica.betweenEntries) await this.#turn();
     const { machine, core } = replica;
     const term = core.termAt(machine.appliedIndex);
     if (term === undefined || machine.clusterId === "") throw withoutData();
     replica.events.snapshot("taken", "", machine.appliedIndex);
-    yield* backupChunks(replica, term);
+    yield* backupChunks(replica, term, mode === "stale" || mode === "diverged");
   }
 
   log(after: number, { uncommitted, readings }: Parameters<NodeApi["log"]>[1]): AsyncIterable<Uint8Array> {

@@ -3,7 +3,7 @@ import type { HashAnswer } from "../contract/admin.ts";
 import type { BackupReads } from "../contract/cluster/status.ts";
 import { ConcordError } from "../../common/errors.ts";
 import type { Access } from "../machine/access/accesses.ts";
-import type { NodeApi, NodeInfo, RequestOptions } from "../runtime/node-api.ts";
+import type { NodeApi, NodeInfo, RequestOptions, SnapshotMode } from "../runtime/node-api.ts";
 import type { Authorizer } from "./access/authorizer.ts";
 import type { Principal } from "./principal.ts";
 import { responseOf, type AppliedReply } from "./rejections.ts";
@@ -70,13 +70,15 @@ export class MaintenanceService {
   }
 
   /** Streams a full backup. */
-  async *snapshot(principal: Principal, options?: { readonly diverged: boolean }): AsyncIterable<Uint8Array> {
+  async *snapshot(principal: Principal, mode?: SnapshotMode): AsyncIterable<Uint8Array> {
     const began = performance.now();
     let bytes = 0;
-    for await (const piece of this.#backup(principal, "snapshot", () => this.#node.snapshot(options))) {
+    for await (const piece of this.#backup(principal, "snapshot", () => this.#node.snapshot(mode))) {
       bytes += piece.length;
       yield piece;
     }
+    // A stale backup must not make the status report that the cluster is backed up.
+    if (mode === "stale" || mode === "diverged") return;
     const durationMs = Math.round(performance.now() - began);
     this.#backups = { ...this.#backups, full: { by: this.#nameOf(principal), atMs: Date.now(), bytes, durationMs } };
   }

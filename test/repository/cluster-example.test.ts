@@ -239,7 +239,7 @@ test("the manual's commands recover an embedded cluster from a survivor in memor
   // This replica meets the old cluster, and must still accept the restored one.
   const waiting = open(1);
   mkdirSync(join(folder, "library"));
-  expect(await survivor.backup(join(folder, "library/survivor.snap"))).toMatchObject({ revision: 2 });
+  expect(await survivor.backup(join(folder, "library/survivor.snap"), { stale: true })).toMatchObject({ revision: 2 });
   await runBlock("concord snapshot save", folder, survivor.clientUrls[0]);
   await survivor.close();
   const stores = await Promise.all([open(0, join(folder, "data")), waiting, open(2)]);

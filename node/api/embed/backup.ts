@@ -8,10 +8,11 @@ import type { NodeApi } from "../../runtime/node-api.ts";
 export async function saveBackup(
   node: Pick<NodeApi, "snapshot">,
   name: string,
-  sealKeyFile?: string,
-  overwrite?: boolean,
+  sealKeyFile: string | undefined,
+  options: { readonly overwrite: boolean; readonly stale: boolean },
 ): Promise<SavedBackup> {
   const encrypting = sealKeyFile === undefined ? undefined : { file: await KeyFile.open(sealKeyFile) };
   const location = await locationOf(name, process.env, encrypting);
-  return saveSnapshot({ snapshot: () => Promise.resolve(node.snapshot()) }, () => location, { overwrite });
+  const member = { snapshot: () => Promise.resolve(node.snapshot(options.stale ? "stale" : "current")) };
+  return saveSnapshot(member, () => location, options);
 }

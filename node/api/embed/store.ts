@@ -49,6 +49,8 @@ export interface BackupOptions {
   readonly sealKeyFile?: string | undefined;
   /** Replaces any existing file, even another cluster's backup or an unreadable file. @default false */
   readonly overwrite?: boolean | undefined;
+  /** Rescues this member's data without a quorum. The backup may lack acknowledged writes. @default false */
+  readonly stale?: boolean | undefined;
 }
 
 /** A registry of prom-client. It is declared here because the published types must not need that package. */
@@ -164,8 +166,9 @@ export class Store extends KeyValueStore {
    * Backs up the whole store while it is in use, to a file or to a bucket (`s3://<bucket>/<key>`). The backup appears
    * under its name only once it is complete and durable. It may overwrite an older backup of the same store, but
    * nothing else. If the name ends in `.zst`, it is compressed. `concord snapshot verify` and `restore` read it.
+   * It includes every write that was acknowledged before the call.
    *
-   * @throws ConcordError `CONCORD_FILE_FAILED`
+   * @throws ConcordError `CONCORD_FILE_FAILED`, or `CONCORD_NO_LEADER` or `CONCORD_TIMEOUT` without a quorum
    * @example
    * ```ts
    * import { Concord } from "concord-kv";
@@ -177,13 +180,20 @@ export class Store extends KeyValueStore {
    * ```
    */
   async backup(path: string, options?: BackupOptions): Promise<SavedBackup> {
-    const { sealKeyFile, overwrite } = optionsOf("backup", options, { sealKeyFile: true, overwrite: true });
+    const { sealKeyFile, overwrite, stale } = optionsOf("backup", options, {
+      sealKeyFile: true,
+      overwrite: true,
+      stale: true,
+    });
     const name = textOf("path", path);
     if (name === "") throw unexpected("path", name, "a file name");
     // The value is omitted from the message because it may be the key itself.
     if (sealKeyFile !== undefined && typeof sealKeyFile !== "string")
       throw new ConcordError("CONCORD_INVALID_ARGUMENT", "sealKeyFile must be a string that names a file");
-    return (await import("./backup.ts")).saveBackup(this.#node, name, sealKeyFile, overwrite === true);
+    return (await import("./backup.ts")).saveBackup(this.#node, name, sealKeyFile, {
+      overwrite: overwrite === true,
+      stale: stale === true,
+    });
   }
 
   /**

@@ -43,7 +43,7 @@ export class SnapshotStream extends ServerStream<object, SnapshotResponse> {
     if (this.isClosed) return;
     if (this.#underWay.size >= SNAPSHOTS_MAX) throw new ConcordError("CONCORD_TOO_MANY_REQUESTS");
     this.#underWay.add(this);
-    await this.#sendFile(maintenance.snapshot(principal));
+    await this.#sendFile(maintenance.snapshot(principal, "local"));
   }
 
   async #sendFile(pieces: AsyncIterable<Uint8Array>): Promise<void> {

@@ -261,13 +261,18 @@ const snapshot = endpoint({
   method: "GET",
   path: "/admin/v1/snapshot",
   summary: "Downloads a snapshot of the entire store at one revision",
+  description: "It includes every write that was acknowledged before the request, so it fails without a quorum.",
   query: {
-    diverged: flag("Also reads a member that has stopped serving in a conflict. Intended for disaster recovery"),
+    stale: flag("Reads this member without a quorum, and marks the snapshot as stale. Intended for disaster recovery"),
+    diverged: flag("Like `stale`, and also reads a member that has stopped serving in a conflict"),
   },
   responses: [{ description: "The pages of the snapshot", content: { "application/octet-stream": BYTES } }],
   problems: PROBLEMS_OF_CLUSTER,
-  handle: (exchange, { query: { diverged = false } }) =>
-    sendStream(exchange, exchange.services.maintenance.snapshot(exchange.principal(), { diverged })),
+  handle(exchange, { query: { stale = false, diverged = false } }) {
+    const mode = stale ? "stale" : "current";
+    const { maintenance } = exchange.services;
+    return sendStream(exchange, maintenance.snapshot(exchange.principal(), diverged ? "diverged" : mode));
+  },
 });
 
 const log = endpoint({

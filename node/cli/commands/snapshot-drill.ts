@@ -7,6 +7,7 @@ import type { ClientOptions, CommandIo } from "../context.ts";
 import { type EncryptionFlags, encryptionOf, OPEN_OPTION, UNENCRYPTED_OPTION } from "../encryption-options.ts";
 import { addOutputOption, print } from "../output.ts";
 import { REPORT_OPTION, writeReport } from "./snapshot-report.ts";
+import { staleWarning } from "./snapshot-text.ts";
 
 interface DrillFlags extends EncryptionFlags, Pick<ClientOptions, "output"> {
   readonly scratchDir?: string;
@@ -30,6 +31,7 @@ export function registerDrill(snapshot: Command, io: CommandIo): void {
       const encryption = await encryptionOf(flags);
       const report = await drill(() => sourceOf(name, io, encryption), flags.scratchDir ?? tmpdir(), io.interrupted());
       if (flags.report !== undefined) await writeReport(flags.report, report);
+      if (report.stale === true) io.stderr(staleWarning(report.backup));
       print(io, flags.output, report, () => textOf(report));
     });
 }

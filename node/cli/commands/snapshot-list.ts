@@ -57,10 +57,10 @@ async function find(prefix: string, flags: ListFlags, { env }: CommandIo): Promi
 
 function textOf({ clusters }: FoundBackups): string {
   if (clusters.length === 0) return "No backups found\n";
-  const rows = clusters.map(({ clusterId, to, path, isShipping }) => [
+  const rows = clusters.map(({ clusterId, to, path, isShipping, stale }) => [
     clusterId,
     String(to.revision),
-    `${timeText(to.timeMs)}${isShipping ? " (growing)" : ""}`,
+    `${timeText(to.timeMs)}${isShipping ? " (growing)" : ""}${stale === true ? " (stale)" : ""}`,
     path,
   ]);
   return table([["CLUSTER", "REVISION", "TIME", "PATH"], ...rows]);

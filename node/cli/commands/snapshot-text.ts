@@ -9,6 +9,9 @@ import { table } from "../output.ts";
 
 export type BackupInfo = SnapshotInfo & Partial<Pick<FolderInfo, "ranges" | "gaps">>;
 
+export const staleWarning = (name: string): string =>
+  `Warning: "${name}" is stale. It was taken without a quorum, so it may lack acknowledged writes\n`;
+
 export function infoTable(info: BackupInfo): string {
   const { format, wallTimeMs, members, ranges = [], gaps = [] } = info;
   return table([
@@ -17,6 +20,7 @@ export function infoTable(info: BackupInfo): string {
     ["SHA-256", info.sha256],
     ...(info.sealKeyId === undefined ? [] : [["Encrypted", `with the key ${info.sealKeyId}`]]),
     ["Format", `version ${format.version}, saved by ${format.savedBy}; state machine version ${info.machineVersion}`],
+    ...(info.stale ? [["Stale", "taken without a quorum, so it may lack acknowledged writes"]] : []),
     ["Cluster", info.clusterId],
     ["Last entry", `${info.lastEntry.index} in term ${info.lastEntry.term}`],
     ["Members", members.map(({ name }) => name).join(", ")],

@@ -1,11 +1,10 @@
 import type { Command } from "commander";
 import type { Target } from "../../backup/archive.ts";
-import type { Folder, BackupLocation, Source } from "../../../common/objects/location.ts";
+import type { Folder, Source } from "../../../common/objects/location.ts";
 import type { PointInTime, Recovery } from "../../backup/point-in-time.ts";
 import type { Prepared, Restored } from "../../backup/restore.ts";
 import type { Encryption } from "../../../common/objects/encryption-keys.ts";
 import { ConcordError } from "../../../common/errors.ts";
-import type { SavedBackup } from "../../contract/saved-backup.ts";
 import {
   addClientOptions,
   atAnyEndpoint,
@@ -16,23 +15,15 @@ import {
   optionalNumber,
   parseInteger,
 } from "../context.ts";
-import { isStandardOutput, isStream, streamLocation } from "../backup-stream.ts";
 import { millisecondsOf, pastTimeMs } from "../flag-units.ts";
-import { followersFirst } from "../followers-first.ts";
 import { addOutputOption, print } from "../output.ts";
 import type { StreamingIo } from "../program.ts";
-import { OVERWRITE_OPTION, type OverwriteFlags, replacingOf } from "../overwrite-option.ts";
-import {
-  OPEN_OPTION,
-  ENCRYPTION_OPTION,
-  type EncryptionFlags,
-  encryptionOf,
-  UNENCRYPTED_OPTION,
-} from "../encryption-options.ts";
+import { OPEN_OPTION, type EncryptionFlags, encryptionOf, UNENCRYPTED_OPTION } from "../encryption-options.ts";
 import { TYPED_STATE_VERSION } from "../../machine/versions.ts";
 import { registerDrill } from "./snapshot-drill.ts";
 import { registerList } from "./snapshot-list.ts";
 import { REPORT_OPTION, reportFailure, writeReport } from "./snapshot-report.ts";
+import { backupLocation, registerSave } from "./snapshot-save.ts";
 import { registerShip } from "./snapshot-ship.ts";
 import { type BackupInfo, type Bootstrapped, bootstrappedText, infoTable, restoredText } from "./snapshot-text.ts";
 
@@ -44,19 +35,11 @@ interface TargetFlags extends EncryptionFlags {
   readonly skipLaterRevocations?: true;
 }
 
-interface SaveFlags extends ClientOptions, EncryptionFlags, OverwriteFlags {
-  readonly report?: string;
-  readonly verify?: true;
-  readonly diverged?: true;
-}
-
 interface RestoreFlags extends TargetFlags, Readonly<Record<string, unknown>> {
   readonly revisionBump?: string;
   readonly newCredentials?: true;
   readonly output: ClientOptions["output"];
 }
-
-const MIB = 1 << 20;
 
 export function registerSnapshot(program: Command, io: StreamingIo): void {
   const snapshot = program
@@ -66,32 +49,7 @@ export function registerSnapshot(program: Command, io: StreamingIo): void {
     )
     .hook("preAction", (_, action) => awaitProxy(action, io));
 
-  addClientOptions(snapshot.command("save <file>"), io)
-    .description(
-      "save all data, from a follower if there is one; compressed if the name ends in .zst; - is standard output",
-    )
-    .option("--verify", "read the backup again, and restore it in memory")
-    .option("--diverged", "save the data of one member that has stopped serving in a conflict")
-    .option(...OVERWRITE_OPTION)
-    .option(...ENCRYPTION_OPTION)
-    .option(...REPORT_OPTION)
-    .action(async (file: string, options: SaveFlags) => {
-      if (options.verify && isStream(file))
-        throw new ConcordError("CONCORD_USAGE", `--verify cannot read "${file}" back. Omit it, or give a file`);
-      const encryption = await encryptionOf(options);
-      const endpoints = await followersFirst(options);
-      const saved = await save(file, { ...options, endpoints: endpoints.join(",") }, io, encryption);
-      const verified = options.verify && (await verify(file, {}, io, encryption));
-      if (options.report !== undefined) await writeReport(options.report, saved);
-      const result = { ...saved, ...(verified && { verified: true }) };
-      const summary = isStandardOutput(file)
-        ? { ...io, stdout: (text: string | Uint8Array) => io.stderr(String(text)) }
-        : io;
-      print(summary, options.output, result, () => `Saved ${saved.bytes} bytes, SHA-256 ${saved.sha256}\n`);
-      if (verified && options.output !== "json")
-        io.stderr(`Verified the backup of cluster ${saved.clusterId} at revision ${verified.revision}\n`);
-    });
-
+  registerSave(snapshot, io);
   registerShip(snapshot, io);
   registerList(snapshot, io);
   registerDrill(snapshot, io);
@@ -198,12 +156,6 @@ interface BootstrapFlags {
   readonly revisionBump?: string;
   readonly newCredentials?: true;
 }
-
-const backupLocation = async (
-  name: string,
-  { env }: CommandIo,
-  encryption: Encryption | undefined,
-): Promise<BackupLocation> => (await import("../../../common/objects/locations.ts")).locationOf(name, env, encryption);
 
 function addTargetOptions(command: Command): Command {
   return command
@@ -316,34 +268,6 @@ async function verify(
   warnAboutShippedBy(name, flags, io);
   const { verifySnapshotFile } = await import("../../backup/snapshot-file.ts");
   return verifySnapshotFile(member ?? (await backupLocation(name, io, encryption)));
-}
-
-async function save(
-  file: string,
-  options: SaveFlags,
-  io: StreamingIo,
-  encryption: Encryption | undefined,
-): Promise<SavedBackup> {
-  const [{ saveSnapshot }, location] = await Promise.all([
-    import("../../backup/save.ts"),
-    isStream(file) ? { ...streamLocation(file, io), encryption } : backupLocation(file, io, encryption),
-  ]);
-  const replacing = isStream(file) ? { overwrite: true } : replacingOf(options, io);
-  const report = (bytes: number, about: number): void =>
-    io.progress(`${Math.floor(bytes / MIB)} MiB of about ${Math.ceil(Math.max(bytes, about) / MIB)}`);
-  try {
-    return await atAnyEndpoint(options, loadAdminClient, async (admin) => {
-      // The size serves only the progress line, and reading it needs the `monitor` capability.
-      const { databaseBytes } = await admin.status().catch((error: unknown) => {
-        if (ConcordError.is(error) && error.code === "CONCORD_PERMISSION_DENIED") return { databaseBytes: 0 };
-        throw error;
-      });
-      const member = { snapshot: () => admin.snapshot({ diverged: options.diverged === true }) };
-      return saveSnapshot(member, () => location, { ...replacing, report: (bytes) => report(bytes, databaseBytes) });
-    });
-  } finally {
-    io.progress("");
-  }
 }
 
 async function bootstrap(

@@ -25,9 +25,9 @@ interface BackupHost extends Pick<ReplicaHost, "environment" | "machine" | "sche
  * A backup keeps compacted versions in memory, and they count towards the quota. If writes go on beyond the quota, the
  * rest of the backup is copied, so that a slow reader takes a bounded amount of memory and does not delay them.
  */
-export async function* backupChunks(replica: BackupHost, term: Term): AsyncGenerator<Uint8Array> {
+export async function* backupChunks(replica: BackupHost, term: Term, isStale = false): AsyncGenerator<Uint8Array> {
   const { machine, environment, checkpointer, scheduler } = replica;
-  const slices = snapshotChunks(machine, term);
+  const slices = snapshotChunks(machine, term, isStale);
   const copied: (readonly Uint8Array[])[] = [];
   let failure: { readonly error: unknown } | undefined;
   const copySlice = (): boolean => {
@@ -66,9 +66,13 @@ export async function* backupChunks(replica: BackupHost, term: Term): AsyncGener
  *
  * @param term - term of the last applied entry
  */
-export function* snapshotChunks(machine: Machine, term: Term): Generator<readonly Uint8Array[], undefined> {
+export function* snapshotChunks(
+  machine: Machine,
+  term: Term,
+  isStale = false,
+): Generator<readonly Uint8Array[], undefined> {
   const { clusterId } = machine;
-  yield* frozenChunks(machine.freeze({ onlyDirty: false }), { clusterId, term, members: machine.members() });
+  yield* frozenChunks(machine.freeze({ onlyDirty: false }), { clusterId, term, members: machine.members(), isStale });
 }
 
 /** Like `snapshotChunks` for a state that is already frozen, which it closes at the end. */
@@ -78,7 +82,13 @@ export function* frozenChunks(
     clusterId,
     term,
     members,
-  }: { readonly clusterId: string; readonly term: Term; readonly members: readonly Member[] },
+    isStale = false,
+  }: {
+    readonly clusterId: string;
+    readonly term: Term;
+    readonly members: readonly Member[];
+    readonly isStale?: boolean;
+  },
 ): Generator<readonly Uint8Array[], undefined> {
   try {
     const encoder = new SnapshotEncoder({
@@ -86,6 +96,7 @@ export function* frozenChunks(
       clusterId,
       snapshot: { index: frozen.appliedIndex, term, configuration: membersConfiguration(members) },
       machine: frozen.meta,
+      isStale,
     });
     for (let pages = frozen.nextPages(SLICE_BYTES); pages !== undefined; pages = frozen.nextPages(SLICE_BYTES))
       yield encoder.push(pages);

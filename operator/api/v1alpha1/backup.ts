@@ -159,7 +159,11 @@ export const ConcordBackupScheduleSpec = Type.Object({
     Type.Object(
       {
         keepLast: Type.Optional(
-          Type.Integer({ minimum: 1, maximum: 1000, description: "Number of backups to keep. Default 7." }),
+          Type.Integer({
+            minimum: 1,
+            maximum: 1000,
+            description: "Number of backups to keep. Default 7, or no limit if `maxAgeSeconds` is set.",
+          }),
         ),
         maxAgeSeconds: Type.Optional(
           Type.Integer({ minimum: 60, description: "Age after which backups are deleted. Default: no limit." }),

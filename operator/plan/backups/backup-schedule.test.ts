@@ -1,3 +1,4 @@
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { NOW } from "../../../test/support/operator/observed.ts";
 import type { ConcordBackupScheduleSpec } from "../../api/v1alpha1/backup.ts";
@@ -284,6 +285,38 @@ describe("retention", () => {
     const backups = [backup(50), backup(60), backup(1, "False")];
     const spec = { retention: { maxAgeSeconds: 3600 } };
     expect(names(planSchedule(observed({ before, backups, spec }), NOW).remove)).toEqual(["b60"]);
+  });
+
+  const removedBy = (
+    retention: NonNullable<ConcordBackupScheduleSpec["retention"]>,
+    hours: readonly number[],
+  ): string[] => {
+    const backups = hours.map((each) => backup(each));
+    return names(planSchedule(observed({ before, backups, spec: { retention } }), NOW).remove);
+  };
+
+  it("keeps 7 backups by default, but all of 30 days if only that age is set", () => {
+    const hours = [1, 2, 3, 4, 5, 6, 7, 8, 720, 721];
+    expect(removedBy({}, hours)).toEqual(["b8", "b720", "b721"]);
+    expect(removedBy({ maxAgeSeconds: 2_592_000 }, hours)).toEqual(["b721"]);
+  });
+
+  it("deletes a backup only for a limit that applies, and none that a default of 7 would keep", async () => {
+    const count = fc.integer({ min: 1, max: 12 });
+    const seconds = fc.integer({ min: 1, max: 2_000 }).map((hours) => hours * 3_600);
+    const fields = { keepLast: count, maxAgeSeconds: seconds, keepDaily: count, keepWeekly: count, keepMonthly: count };
+    const ages = fc.uniqueArray(fc.nat(2_000), { maxLength: 40, size: "max" });
+    const property = fc.property(fc.record(fields, { requiredKeys: [] }), ages, (retention, hours) => {
+      const removed = removedBy(retention, hours);
+      const { keepLast, maxAgeSeconds } = retention;
+      const countMax = keepLast ?? (maxAgeSeconds === undefined ? 7 : Infinity);
+      const beyond = hours
+        .toSorted((a, b) => a - b)
+        .filter((age, at) => at > 0 && (at >= countMax || age * 3_600 > (maxAgeSeconds ?? Infinity)));
+      expect(beyond.map((age) => `b${age}`)).toEqual(expect.arrayContaining(removed));
+      expect(removedBy({ keepLast: 7, ...retention }, hours)).toEqual(expect.arrayContaining(removed));
+    });
+    await fc.assert(property, { seed: 1, numRuns: 100 });
   });
 
   it("keeps daily, weekly and monthly backups", () => {

@@ -313,7 +313,9 @@ function keptByCalendar(
  * displace its backups.
  */
 function surplus({ spec }: ScheduleInfo, backups: readonly BackupInfo[], now: number): readonly BackupInfo[] {
-  const { keepLast = KEEP_LAST, maxAgeSeconds = Infinity } = spec.retention ?? {};
+  const { maxAgeSeconds = Infinity } = spec.retention ?? {};
+  // A default count must not shorten the time that the user has asked for.
+  const keepLast = spec.retention?.keepLast ?? (maxAgeSeconds === Infinity ? KEEP_LAST : Infinity);
   const present = backups.filter(({ deleting }) => !deleting);
   const all = bySuccess(present);
   const clusterIds = [...new Set(all.map(({ status }) => status.clusterID))];

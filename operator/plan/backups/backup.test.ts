@@ -19,6 +19,7 @@ function observed(parts: {
   readonly saving?: Partial<JobInfo>;
   readonly deletion?: Partial<JobInfo>;
   readonly cluster?: undefined;
+  readonly readyMembers?: readonly string[];
 }): ObservedBackup {
   const job = (info: Partial<JobInfo> | undefined): JobInfo | undefined =>
     info && { name: "b1", uid: "job", state: "running", foreign: false, message: "", ...info };
@@ -46,6 +47,7 @@ function observed(parts: {
             image: "concord:1",
             clusterId: CLUSTER_ID,
             members: ["demo-m1", "demo-m2"],
+            readyMembers: parts.readyMembers ?? ["demo-m1", "demo-m2"],
             tlsSecret: "demo-backup-tls",
             pods: {},
           },
@@ -72,6 +74,19 @@ describe("a backup", () => {
     expect(text).toContain("https://demo-m1-0.demo-peers.default.svc:2379,https://demo-m2-0.");
     expect(text).toContain('"secretKeyRef":{"name":"s3","key":"AWS_SECRET_ACCESS_KEY"}');
     expect(text).toContain('"secretName":"demo-backup-tls"');
+  });
+
+  it("is never taken from a member that is cut off", () => {
+    const text = JSON.stringify(planBackup(observed({ readyMembers: ["demo-m2"] }), NOW).action);
+    expect(text).toContain('"--endpoints=https://demo-m2-0.demo-peers.default.svc:2379"');
+  });
+
+  it("waits without a quorum, and becomes unhealthy", () => {
+    const { action, status } = planBackup(observed({ readyMembers: [] }), NOW);
+    expect([action, succeeded(status)]).toEqual([undefined, "Unknown ClusterNotReady"]);
+    const later = planBackup(observed({ readyMembers: [], status }), NOW + 60_000).status;
+    expect(conditionOf(later.conditions, "Healthy")?.status).toBe("False");
+    expect(planBackup(observed({ status: later }), NOW + 60_000).action?.type).toBe("createJob");
   });
 
   it("keeps the reason why its Job could not start when the deadline passes", () => {

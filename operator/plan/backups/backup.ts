@@ -47,6 +47,8 @@ export interface BackedUpCluster extends ClusterName {
   readonly clusterId: string;
   /** The voters that are not stopped. */
   readonly members: readonly string[];
+  /** The voters whose readiness probe, a linearizable read, passes. */
+  readonly readyMembers: readonly string[];
   /** The Secret with the client certificate for backups. */
   readonly tlsSecret: string;
   readonly pods: BackupPods;
@@ -98,11 +100,11 @@ export function planBackup(observed: ObservedBackup, now: number): BackupPlan {
   if (isCopyWithoutRecord(observed)) return withoutRecord(backup, now);
   if (backup.spec.deletionPolicy === "Delete" && !backup.finalizers.includes(FINALIZER))
     return { ...rest, action: { type: "setFinalizer", present: true }, requeueAfterMs: POLL_MS };
-  const pending = (reason: string, message: string): BackupPlan => ({
+  const pending = (reason: string, message: string, isFailing = false): BackupPlan => ({
     ...rest,
     status: finiteStatus(
       backup,
-      { succeeded: "Unknown", reason, message, lacksCluster: cluster === undefined },
+      { succeeded: "Unknown", reason, message, lacksCluster: cluster === undefined, isFailing },
       {},
       now,
     ),
@@ -115,6 +117,10 @@ export function planBackup(observed: ObservedBackup, now: number): BackupPlan {
       return pending("ClusterNotFound", `ConcordCluster ${backup.spec.clusterRef.name} not found`);
     }
     if (cluster.members.length === 0) return pending("ClusterNotRunning", `${cluster.name} has no running members`);
+    if (cluster.readyMembers.length === 0) {
+      const message = `No member of ${cluster.name} is ready, so a backup could lack acknowledged writes. It starts when the cluster has a quorum`;
+      return pending("ClusterNotReady", message, true);
+    }
     const outcome: Outcome = { ...RUNNING, ...blockage(backup.name, saving, refusal) };
     const location = ownLocation(backup) ?? newLocation(backup.spec.destination, cluster, backup);
     const begun = { startTime: backup.status.startTime ?? formatTime(now), location, pods: cluster.pods };
@@ -247,7 +253,8 @@ function savingJob(
     command: [
       "save",
       location,
-      ...connectionFlags(cluster, cluster.members),
+      // An image of 0.7.0 would also save the data of a member that is cut off.
+      ...connectionFlags(cluster, cluster.readyMembers),
       REPORT_FLAG,
       ...(verify ? ["--verify"] : []),
     ],

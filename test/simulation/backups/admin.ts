@@ -36,8 +36,8 @@ export class SimAdmin {
     return this.#call((node) => hashOfStore(node, revision));
   }
 
-  snapshot(): Promise<Readable> {
-    return this.#stream((node) => node.snapshot());
+  snapshot({ stale = false } = {}): Promise<Readable> {
+    return this.#stream((node) => node.snapshot(stale ? "stale" : "current"));
   }
 
   log(after: number, options = {}): Promise<Readable> {
