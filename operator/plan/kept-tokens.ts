@@ -22,7 +22,7 @@ export interface KeptTokensInput {
   readonly isAwaited: (username: string) => boolean;
 }
 
-/** Returns the tokens to keep for a later adoption of the cluster (adr/0013). */
+/** Returns the tokens to keep for a later adoption of the cluster (adr/0006). */
 export function planKeptTokens(input: KeptTokensInput, now: number): Record<string, KeptToken> {
   const { kept, objectUid, users, isAwaited } = input;
   const next = (name: string): KeptToken | undefined => {

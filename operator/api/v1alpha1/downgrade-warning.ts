@@ -14,7 +14,11 @@ const KEEPS_ALL_FIELDS =
   "has(variables.after[field].properties) && " +
   "variables.before[field].properties.all(inner, inner in variables.after[field].properties)))";
 
-/** Builds the policy that warns when a Concord CRD is replaced by one with fewer fields, as `helm rollback` can do. */
+/**
+ * Builds the policy that warns when a Concord CRD is replaced by one with fewer fields, as `helm rollback` can do.
+ * Kubernetes then prunes those fields from the resources. Some tools hide warnings, so a schedule also labels its
+ * encrypted backups, and reports the first one without encryption.
+ */
 export function buildDowngradeWarning(): readonly Json[] {
   const policy = {
     apiVersion: API_VERSION,

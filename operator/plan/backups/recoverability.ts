@@ -1,4 +1,4 @@
-/** Checks regularly what a recovery would find, so that a problem shows before the disaster (adr/0014). */
+/** Checks regularly what a recovery would find, so that a problem shows before the disaster (adr/0011). */
 import type { BackupDestination } from "../../api/v1alpha1/backup.ts";
 import type { ConditionValue } from "../../api/v1alpha1/conditions.ts";
 import type { KubernetesObject } from "../../resources/object.ts";

@@ -6,7 +6,7 @@ import type { View } from "../view.ts";
 import { isOwn } from "./memory.ts";
 import { keepsCredentials } from "./retained.ts";
 
-// The client CA of a cluster that will be adopted is also owned by its PVCs, so it lasts as long as the data (adr/0013).
+// The client CA of a cluster that will be adopted is also owned by its PVCs, so it lasts as long as the data (adr/0006).
 
 /**
  * Ties CAs to the members' PVCs. That keeps the client CA for an adoption. With `whenDeleted: Delete`, it also removes

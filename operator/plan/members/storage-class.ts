@@ -5,8 +5,9 @@ import { held, wait, type Step } from "../step.ts";
 import { isHealthy, isLeader, isVoter, type View } from "../view.ts";
 
 /**
- * Moves the members to another storage class by replacing them one at a time, the leader last (ADR 10). Like a rolling
- * update, each replacement waits until all members are ready, and follows the update strategy and maintenance windows.
+ * Moves the members to another storage class by replacing them one at a time, the leader last. Like a rolling update, each
+ * replacement waits until all members are ready, and follows the update strategy and maintenance windows. Kubernetes
+ * cannot change the class of a PVC. The PVCs show what is left to do, so this needs no record in the status.
  */
 export function storageClassStep(view: View): Step | undefined {
   const voters = view.members.filter(isVoter);

@@ -2,7 +2,10 @@ import type { Condition } from "../../api/v1alpha1/parts.ts";
 import { parseTime } from "../time.ts";
 import { conditionOf, withTransitionTimes } from "./condition-list.ts";
 
-/** The summary of an object that GitOps tools and `kubectl get` show, as its `Healthy` condition (adr/0012). */
+/**
+ * The summary of an object that GitOps tools and `kubectl get` show, as its `Healthy` condition. `Ready` cannot serve,
+ * because a cluster that matches its spec can still have a failing backup. Degraded means that a person must act.
+ */
 export interface Health {
   readonly state: "Healthy" | "Progressing" | "Degraded";
   readonly reason: string;
