@@ -63,8 +63,10 @@ export class KafkaProducer {
    */
   write(partition: number, value: Uint8Array, at: string): Promise<Written> {
     const deadline = performance.now() + OPERATION_MS;
-    const state = this.#partitions.get(partition) ?? { next: UNNUMBERED, last: Promise.resolve() };
-    this.#partitions.set(partition, state);
+    const state = this.#partitions.getOrInsertComputed(partition, () => ({
+      next: UNNUMBERED,
+      last: Promise.resolve(),
+    }));
     const written = state.last.then(async () => {
       if (this.#producerId === undefined) await (this.#identifying ??= this.#identify());
       const batch = batchOf(value, at, this.#numberingOf(state), Date.now());

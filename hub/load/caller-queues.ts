@@ -14,8 +14,7 @@ export class CallerQueues {
   }
 
   enter(caller: string, bytes: number): Promise<void> {
-    const queue = this.#queues.get(caller) ?? { running: 0, waiting: new Set() };
-    this.#queues.set(caller, queue);
+    const queue = this.#queues.getOrInsertComputed(caller, () => ({ running: 0, waiting: new Set() }));
     return new Promise((start) => {
       queue.waiting.add({ bytes, start });
       this.leave(caller, 0);

@@ -64,7 +64,7 @@ export class Pool {
     signal.throwIfAborted();
     const { promise, resolve, reject } = Promise.withResolvers<undefined>();
     const waiter = { hold, amount: Math.min(amount, this.capacity), start: () => resolve(undefined) };
-    this.#waiting.set(hold.caller, (this.#waiting.get(hold.caller) ?? new Set<Waiter>()).add(waiter));
+    this.#waiting.getOrInsertComputed(hold.caller, () => new Set()).add(waiter);
     using _listener = addAbortListener(signal, () => {
       this.#dequeue(waiter);
       reject(signal.reason);

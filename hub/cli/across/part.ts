@@ -158,7 +158,7 @@ class Spool {
   }
 
   add(day: string, line: string): void {
-    if (this.#held.get(day)?.push(line) === undefined) this.#held.set(day, [line]);
+    this.#held.getOrInsert(day, []).push(line);
     if ((this.#characters += line.length) < this.#charactersMax) return;
     mkdirSync(this.folder, { recursive: true });
     for (const [each, lines] of this.#held) appendFileSync(join(this.folder, each), `${lines.join("\n")}\n`);

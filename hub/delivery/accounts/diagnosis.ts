@@ -23,9 +23,9 @@ export class Diagnoses {
 
   of(name: string): Promise<Diagnosis> {
     const account = this.#parts.accounts.require(name);
-    const diagnosis = this.#running.get(account) ?? this.#run(account).finally(() => this.#running.delete(account));
-    this.#running.set(account, diagnosis);
-    return diagnosis;
+    return this.#running.getOrInsertComputed(account, () =>
+      this.#run(account).finally(() => this.#running.delete(account)),
+    );
   }
 
   async #run(account: ActiveAccount): Promise<Diagnosis> {

@@ -150,9 +150,10 @@ export class Ledger {
   }
 
   #of(backlog: Backlog): { readonly news: Map<string, News>; readonly saving: Mutex } {
-    const partition = this.#partitions.get(backlog) ?? { news: new Map<string, News>(), saving: new Mutex() };
-    this.#partitions.set(backlog, partition);
-    return partition;
+    return this.#partitions.getOrInsertComputed(backlog, () => ({
+      news: new Map<string, News>(),
+      saving: new Mutex(),
+    }));
   }
 
   #rowsOf(personId: string): Promise<Row[]> {
@@ -193,8 +194,7 @@ export class Ledger {
       if (!isErased) writes.push(op.put(key, JSON.stringify([id, state, changed, Date.now()] satisfies Counted)));
       if (isFailure(state) && !isDeleted)
         writes.push(op.put(failedKey, JSON.stringify({ pseudonym, personId, position, reason: state })));
-      const difference = differences.get(id) ?? { counts: {}, changedMs: Date.now() };
-      differences.set(id, difference);
+      const difference = differences.getOrInsertComputed(id, () => ({ counts: {}, changedMs: Date.now() }));
       add(difference, state, 1);
       if (old !== undefined) add(difference, old[1], -1);
     }

@@ -61,9 +61,9 @@ export class SharedHistories {
   consume({ pseudonym, personId, change: { message } }: Changed): void {
     const backlog = this.#isShared(message) ? this.#context.backlogs.find(pseudonym) : undefined;
     if (backlog === undefined) return;
-    const listed = this.#listed.get(backlog) ?? new Map<string, string>();
+    const listed = this.#listed.getOrInsertComputed(backlog, () => new Map());
     if (!listed.has(personId)) backlog.put(this.#prefix + personId, pseudonym);
-    this.#listed.set(backlog, listed.set(personId, pseudonym));
+    listed.set(personId, pseudonym);
   }
 
   /** Returns the pseudonyms of a partition's histories whose rows may still be waiting for a checkpoint. */

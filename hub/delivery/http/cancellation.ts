@@ -21,8 +21,7 @@ export function cancelOnAbort(signal: AbortSignal, call: Cancelable): void {
     call.cancel();
     return;
   }
-  let listener = LISTENERS.get(signal);
-  if (listener === undefined) LISTENERS.set(signal, (listener = new Listener()));
+  const listener = LISTENERS.getOrInsertComputed(signal, () => new Listener());
   if (listener.calls.size === 0) signal.addEventListener("abort", listener);
   listener.calls.set(call, true);
 }

@@ -135,8 +135,7 @@ export class HttpClient {
   }
 
   #openedAgent(options: AgentOptions): Promise<Dispatcher> {
-    const agent = this.#agents.get(options) ?? openAgent(this.#connections, options);
-    this.#agents.set(options, agent);
+    const agent = this.#agents.getOrInsertComputed(options, () => openAgent(this.#connections, options));
     if (this.#isClosed) this.close();
     return agent;
   }

@@ -32,8 +32,7 @@ export class Lookups {
 
   async addressesOf(host: string): Promise<string[]> {
     if (isIP(host) !== 0) return [host];
-    const pending = this.#pending.get(host) ?? this.#run(host);
-    this.#pending.set(host, pending);
+    const pending = this.#pending.getOrInsertComputed(host, () => this.#run(host));
     const { promise: late, reject } = Promise.withResolvers<never>();
     const timer = setTimeout(() => reject(new UnreachableError(this.#problemOf(host))), this.#waitMs).unref();
     return Promise.race([pending, late]).finally(() => clearTimeout(timer));

@@ -52,8 +52,7 @@ export class Paces {
 
   #grant({ account, spanMs, pauseMs = 0 }: Reservation): Grant {
     const nowMs = performance.now();
-    const schedule = this.#schedules.get(account) ?? { nextMs: 0, pausedUntilMs: 0 };
-    this.#schedules.set(account, schedule);
+    const schedule = this.#schedules.getOrInsert(account, { nextMs: 0, pausedUntilMs: 0 });
     schedule.pausedUntilMs = Math.max(schedule.pausedUntilMs, nowMs + pauseMs);
     if (schedule.pausedUntilMs > nowMs)
       return { waitMs: Math.min(PAUSED_MS, schedule.pausedUntilMs - nowMs), isGranted: false };

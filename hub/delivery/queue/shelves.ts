@@ -177,9 +177,10 @@ export class Shelves {
 
   of(account: string, campaign = "", from = END): Shelf {
     const path = `${account}/${campaign}`;
-    const shelf = this.#shelves.get(path) ?? new Shelf(this.#store, this.#writes, this.#prefix, path, from);
-    this.#shelves.set(path, shelf);
-    return shelf;
+    return this.#shelves.getOrInsertComputed(
+      path,
+      () => new Shelf(this.#store, this.#writes, this.#prefix, path, from),
+    );
   }
 
   /** Returns the shelves that are in use. */

@@ -81,7 +81,7 @@ export class RestoreScan {
     if (this.#isDone(backlog) || this.#early.get(backlog)?.has(pseudonym) === true) return false;
     if (await this.#isRecorded(backlog)) return false;
     await this.#read(pseudonym);
-    this.#early.set(backlog, (this.#early.get(backlog) ?? new Set<string>()).add(pseudonym));
+    this.#early.getOrInsertComputed(backlog, () => new Set()).add(pseudonym);
     return true;
   }
 

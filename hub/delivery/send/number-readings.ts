@@ -28,7 +28,7 @@ const plans = new Metadata();
 for (const country of getCountries()) {
   plans.selectNumberingPlan(country);
   for (const length of plans.numberingPlan?.possibleLengths() ?? [])
-    CODES.set(length, (CODES.get(length) ?? new Set<string>()).add(getCountryCallingCode(country)));
+    CODES.getOrInsertComputed(length, () => new Set()).add(getCountryCallingCode(country));
 }
 
 /** Throws unless the digits can get a plus sign without reaching a stranger. */

@@ -189,11 +189,10 @@ export class Sender {
     if (!this.scheduler.keeps(task) || person.key?.id !== task.personId) return SKIPPED;
     if (task.isBulk === true && this.#context.refusals.bulkWaitMs > 0) return { result: "skipped", more: true };
     if (this.#context.backlogs.of(task.pseudonym) !== run.backlog) throw movedError();
-    const calls = this.#calls.get(name) ?? new InFlight();
+    const calls = this.#calls.getOrInsertComputed(name, () => new InFlight());
     const recorded = this.#send(account, task, message, run);
     const call = { pseudonym: task.pseudonym, address: message.address, task, recorded };
     calls.set(call, true);
-    this.#calls.set(name, calls);
     try {
       return await call.recorded;
     } finally {

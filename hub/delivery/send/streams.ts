@@ -70,8 +70,7 @@ export class Streams {
     // A turn's reply may wait long for a tool, and is interrupted when its worker has gone.
     const isAbandoned = idleMs >= times.streamAbandonedMs && !message.id.startsWith("re_");
     if (isAbandoned || (isIdle && queues.get(task.queue).sizeOf(task.lane) > 1)) return SKIPPED;
-    const screen = this.#screens.get(task) ?? { text: "", isStopped: false, renewalMs: Infinity };
-    this.#screens.set(task, screen);
+    const screen = this.#screens.getOrInsert(task, { text: "", isStopped: false, renewalMs: Infinity });
     const { text = "" } = message;
     // A new attempt has taken over the stream and restarted its text.
     if (!text.startsWith(screen.text)) screen.isStopped = false;

@@ -73,9 +73,7 @@ export class Retries {
   /** Returns the record of a turn that is being leased. Its first attempt fixes its messages. */
   started(task: Task, { first, last }: Span): Attempts {
     const start = { startedMs: performance.now(), failures: 0, counted: 0, replies: 0, successes: this.#successes };
-    const attempts = this.#attempts.get(task) ?? { first, last, ...start };
-    this.#attempts.set(task, attempts);
-    return attempts;
+    return this.#attempts.getOrInsert(task, { first, last, ...start });
   }
 
   succeeded(): void {

@@ -102,7 +102,7 @@ export class Gatherer {
     };
     const add = (start: PageRequest["starts"][number]): void => {
       const number = this.#partitionOf(start);
-      if (waiting.get(number)?.push(start) === undefined) waiting.set(number, [start]);
+      waiting.getOrInsert(number, []).push(start);
     };
     for (const [name, changed] of people) add({ name, changed });
     fill();
@@ -165,6 +165,5 @@ let lastSerial = randomInt(2 ** 47);
 
 /** Returns a card's serial number. Each change to a person replaces their card, so this serves as their version. */
 function serialOf(card: Card): number {
-  if (!SERIALS.has(card)) SERIALS.set(card, (lastSerial += 1));
-  return SERIALS.get(card) ?? 0;
+  return SERIALS.getOrInsertComputed(card, () => (lastSerial += 1));
 }

@@ -171,8 +171,7 @@ export class Eraser {
   async #isStillDamaged({ damaged }: Erasure, known: Map<string, Promise<string[]>>): Promise<boolean> {
     for (const [pseudonym, names] of Object.entries(damaged ?? {})) {
       const question = [pseudonym, ...names].join();
-      if (!known.has(question)) known.set(question, this.#damageOf(pseudonym, names));
-      const found = (await known.get(question)) ?? [];
+      const found = await known.getOrInsertComputed(question, () => this.#damageOf(pseudonym, names));
       if (!names.every((name) => found.includes(name))) return false;
     }
     return damaged !== undefined;

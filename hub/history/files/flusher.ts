@@ -146,9 +146,7 @@ export class Flusher implements FlushControl {
   }
 
   #flushesOf(partition: Partition): Flushes {
-    const flushes = this.#partitions.get(partition) ?? { jobs: new Map(), failures: new Map() };
-    this.#partitions.set(partition, flushes);
-    return flushes;
+    return this.#partitions.getOrInsertComputed(partition, () => ({ jobs: new Map(), failures: new Map() }));
   }
 
   #scheduleDue(partition: Partition, nowMs: number, waitingPeople: number): void {

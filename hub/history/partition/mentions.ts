@@ -120,8 +120,7 @@ export class Mentions {
     const { key, pseudonym, partition } = person;
     const { store } = this.#parts;
     if (key === undefined) return;
-    const entry = this.#entries.get(key) ?? { lock: new Mutex() };
-    this.#entries.set(key, entry);
+    const entry = this.#entries.getOrInsertComputed(key, () => ({ lock: new Mutex() }));
     await entry.lock.run(async () => {
       const row = this.#prefix + pseudonym;
       const old = (entry.digests ??= new Set(digestsIn((await store.read(row))?.text() ?? "")));

@@ -112,12 +112,8 @@ export class Partition {
     for await (const { at, entry } of start < end ? services.journal.read(name, start, NEVER) : []) {
       // The time 0 makes the flush due at once.
       const needs = { at, offset, newBytes: offset, timeMs: 0 };
-      for (const record of recordsOf(entry)) {
-        const pseudonym = pseudonymIn(record);
-        const found = recovered.get(pseudonym);
-        if (found === undefined) recovered.set(pseudonym, { needs, records: [record] });
-        else found.records.push(record);
-      }
+      for (const record of recordsOf(entry))
+        recovered.getOrInsert(pseudonymIn(record), { needs, records: [] }).records.push(record);
       offset += entry.length;
       if (at >= end - 1) break;
     }

@@ -42,8 +42,7 @@ export class Roster {
    * its history read again every second
    */
   static async of(partition: Partition, mayPostpone = false): Promise<Roster> {
-    const roster = ROSTERS.get(partition.claim) ?? new Roster();
-    ROSTERS.set(partition.claim, roster);
+    const roster = ROSTERS.getOrInsertComputed(partition.claim, () => new Roster());
     await (roster.#loading ??= load(partition, roster).catch((error: unknown) => {
       roster.#loading = undefined;
       throw error;
@@ -136,8 +135,7 @@ interface Scan {
 const SCANS = new WeakMap<Services, { readonly running: Mutex; next?: Scan | undefined }>();
 
 function load({ services, claim, hasCurrentActivities }: Partition, roster: Roster): Promise<void> {
-  const scans = SCANS.get(services) ?? { running: new Mutex() };
-  SCANS.set(services, scans);
+  const scans = SCANS.getOrInsertComputed(services, () => ({ running: new Mutex() }));
   const targets = scans.next?.targets ?? new Map<number, Target>();
   const scan = async (): Promise<void> => {
     await new Promise(setImmediate);

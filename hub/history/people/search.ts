@@ -115,8 +115,7 @@ async function numberMatcherFor(number: string): Promise<(text: string) => boole
     const code = [1, 2, 3].map((length) => word.slice(0, length)).find((each) => codes.has(each));
     if (code === undefined) return false;
     if (nationals.some((each) => each.length >= NATIONAL_DIGITS_MIN && word.startsWith(each, code.length))) return true;
-    if (!dialled.has(code)) dialled.set(code, dialledIn(code));
-    return dialled.get(code)?.includes(word) === true;
+    return dialled.getOrInsertComputed(code, dialledIn).includes(word);
   };
   const ending = endingOf(number);
   return (text) =>

@@ -145,8 +145,7 @@ export class ChunkStreams {
     // Such a request starts the reply again.
     if (status === "open" || text !== undefined || (chunks ?? status ?? delta) === undefined) streams.delete(index);
     if (chunks === undefined || streams.has(index)) return streams.get(index);
-    const habits = this.#habits.get(lease.endpoint) ?? {};
-    this.#habits.set(lease.endpoint, habits);
+    const habits = this.#habits.getOrInsert(lease.endpoint, {});
     const reasoning = lease.terms.hideReasoning === false ? undefined : new ReasoningFilter(habits);
     const stream = new Stream(reasoning, lease.source.account !== undefined);
     this.#streams.set(lease, streams.set(index, stream));

@@ -1,19 +1,17 @@
-export const DAY_MS = 86_400_000;
-
 /** Converts a wall-clock time, given in milliseconds as if it were UTC, to the instant that it means. */
 export type Zone = (wallClock: number) => number;
 
 /** @throws RangeError for an unknown time zone. */
-export function zoneOf(timeZone: string): Zone {
-  const format = new Intl.DateTimeFormat("en", { timeZone, timeZoneName: "longOffset" });
-  const offset = (instant: number): number => offsetOf(format.format(instant));
-  return (wallClock) => {
-    // Around a clock change, a repeated or missing hour is read with the earlier offset, as in RFC 5545.
-    const before = offset(wallClock - DAY_MS);
-    const after = offset(wallClock + DAY_MS);
-    const changed = before !== after && offset(wallClock - before) !== before && offset(wallClock - after) === after;
-    return wallClock - (changed ? after : before);
-  };
+export function zoneOf(name: string): Zone {
+  // Intl also knows abbreviations such as PST, which Temporal rejects.
+  const { timeZone } = new Intl.DateTimeFormat("en", { timeZone: name }).resolvedOptions();
+  const { timeZoneId } = Temporal.Now.zonedDateTimeISO(timeZone);
+  // Around a clock change, Temporal reads a repeated or missing hour with the earlier offset, as in RFC 5545.
+  return (wallClock) =>
+    Temporal.Instant.fromEpochMilliseconds(wallClock)
+      .toZonedDateTimeISO("UTC")
+      .toPlainDateTime()
+      .toZonedDateTime(timeZoneId).epochMilliseconds;
 }
 
 function offsetOf(text: string): number {

@@ -1,4 +1,4 @@
-import { DAY_MS, dayOf } from "./time.ts";
+import { dayOf } from "./time.ts";
 import {
   DATE_ORDERS,
   type DayReader,
@@ -15,28 +15,14 @@ import {
 
 // Reads the dates of other calendars, and dates with words in them.
 
-/**
- * The calendars, recognized by year. Their ranges since WhatsApp began in 2009 do not overlap. Adding `offset` gives
- * the approximate Gregorian year.
- */
+/** The calendars, recognized by year. Their ranges since WhatsApp began in 2009 do not overlap. */
 const CALENDARS = [
-  { name: "roc", from: 100, to: 189, offset: 1911 },
-  { name: "persian", from: 1387, to: 1429, offset: 621 },
-  { name: "islamic-umalqura", from: 1430, to: 1500, offset: 578 },
-  { name: "indian", from: 1930, to: 1969, offset: 78 },
+  { name: "roc", from: 100, to: 189 },
+  { name: "persian", from: 1387, to: 1429 },
+  { name: "islamic-umalqura", from: 1430, to: 1500 },
+  { name: "indian", from: 1930, to: 1969 },
 ] as const;
 const calendarOf = (year: number) => CALENDARS.find(({ from, to }) => year >= from && year <= to);
-const years = new Map<number, Map<string, number>>();
-
-function daysOfYear(year: number, { name, offset }: (typeof CALENDARS)[number]): Map<string, number> {
-  const format = new Intl.DateTimeFormat("en-US", { calendar: name, timeZone: "UTC" });
-  const days = new Map<string, number>();
-  for (let time = Date.UTC(year + offset - 2, 0); time < Date.UTC(year + offset + 2, 0); time += DAY_MS) {
-    const [month, day, written] = format.format(time).match(/\d+/g)?.map(Number) ?? [];
-    if (written === year) days.set([month, day].join(), time);
-  }
-  return days;
-}
 
 export const dayInAnyCalendar: DayReader = (written, month, day) => {
   const year = Number(written);
@@ -46,8 +32,13 @@ export const dayInAnyCalendar: DayReader = (written, month, day) => {
   if (year >= 52 && year < 100) return dayOf(2500 + year - 543, month, day);
   const calendar = calendarOf(year);
   if (calendar === undefined) return gregorianDay(written, month, day);
-  if (!years.has(year)) years.set(year, daysOfYear(year, calendar));
-  return years.get(year)?.get([month, day].join());
+  try {
+    const date = Temporal.PlainDate.from({ calendar: calendar.name, year, month, day }, { overflow: "reject" });
+    return date.toZonedDateTime("UTC").epochMilliseconds;
+  } catch {
+    // The calendar has no such day.
+    return undefined;
+  }
 };
 
 export const isIslamic = ({ date }: Stamp): boolean =>

@@ -86,7 +86,7 @@ export function loadPeriods(locales: readonly string[]): Map<string, number[]> {
         const word = wordOf(
           format.formatToParts(hour * 3_600_000).find(({ type }) => type === "dayPeriod")?.value ?? "",
         );
-        periods.set(word, [...(periods.get(word) ?? []), Math.floor(hour)]);
+        periods.getOrInsert(word, []).push(Math.floor(hour));
       }
     }
   }
@@ -143,13 +143,12 @@ export class Calendar {
 
   observe(stamp: Stamp, where: string): void {
     const example = `the date ${stamp.date.join(stamp.style[0])} in ${where}`;
-    const evidence: Evidence = this.#styles.get(styleOf(stamp)) ?? {
+    const evidence = this.#styles.getOrInsertComputed(styleOf(stamp), () => ({
       proofs: new Map(),
       yearFirst: example,
       drift: 0,
       last: stamp.date,
-    };
-    this.#styles.set(styleOf(stamp), evidence);
+    }));
     const [dmy, mdy, ymd] = DATE_ORDERS.map((order) => readDay(stamp, order, this.#days));
     const proof = dmy === mdy ? undefined : mdy === undefined ? "dmy" : dmy === undefined ? "mdy" : undefined;
     if (proof && !evidence.proofs.has(proof)) evidence.proofs.set(proof, example);
