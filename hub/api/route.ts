@@ -57,7 +57,7 @@ interface Description {
   readonly priority: Priority;
   /** A request with a small body is fast regardless of the history's size, so it can share a time slice. */
   readonly isShortIfSmall?: true;
-  /** Who depends on the route. If the hub rejects them, bulk messages wait or bots are excused (adr/0054). */
+  /** Who depends on the route. If the hub rejects them, bulk messages wait or bots are excused (ADR 20). */
   readonly neededBy?: "channels" | "workers";
   readonly query?: QuerySchema;
   /** The descriptions of the request headers that the handler reads. */

@@ -61,7 +61,7 @@ const isRejected = ({ problem }: ChatMessage): boolean => problem !== undefined 
 
 /**
  * A transport for the AI SDK's `useChat`, for one conversation of the person whose token `hub` has. A bot answers, so
- * an answer does not depend on any page. Every device shows it, can resume it and can stop it (ADR 73).
+ * an answer does not depend on any page. Every device shows it, can resume it and can stop it (ADR 57).
  */
 export class HubChatTransport {
   readonly resumeStreamIsReplay = true;

@@ -58,7 +58,7 @@ export class Membership implements Ownership {
   #registration: Registration;
   #row: HubRow;
   #assignment: { readonly ids: string; readonly owners: readonly (string | undefined)[] } = { ids: "", owners: [] };
-  /** The ids of the registered hubs that are too old to get work (ADR 78). */
+  /** The ids of the registered hubs that are too old to get work (ADR 61). */
   #tooOld = new Set<string | undefined>();
   #changed = Promise.withResolvers<undefined>();
   #serial = 0;

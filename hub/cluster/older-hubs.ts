@@ -13,7 +13,7 @@ export const isOlder = ({ features = 0 }: HubRow, than: Release): boolean => fea
 /** Names a hub in a message. */
 export const nameOfHub = ({ url = "one that is starting", version }: HubRow): string => `${url} (${version})`;
 
-/** Throws if a hub that is too old to work with this one stays registered (ADR 78). It only reads from the store. */
+/** Throws if a hub that is too old to work with this one stays registered (ADR 61). It only reads from the store. */
 export async function refuseOlderHubs(store: KeyValueStore, prefix: string, signal?: AbortSignal): Promise<void> {
   const deadlineMs = performance.now() + EXPIRY_MS;
   for (;;) {

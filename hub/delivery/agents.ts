@@ -1,7 +1,7 @@
 import type { Context } from "./context.ts";
 import { SavedReplies } from "./saved-replies.ts";
 
-// Keeps the hub's own records about the users who work in the console (ADR 63).
+// Keeps the hub's own records about the users who work in the console.
 
 /** `concord hub agent remove` creates a key with this prefix, because a hub cannot list the users of its store. */
 export const REMOVED_AGENTS = "removed-agents/";

@@ -13,7 +13,7 @@ type Kind = "writes" | "workers";
 /** A rejected poll is retried within a minute, unless its account has changed or its channel is down. */
 const POLL_WAIT_MS = 120_000;
 
-/** Tracks when any hub in the cluster last rejected work because of its own state, such as a full store (adr/0054). */
+/** Tracks when any hub in the cluster last rejected work because of its own state, such as a full store (ADR 20). */
 export class Refusals {
   readonly #engine: Engine;
   readonly #times: Times;

@@ -6,7 +6,7 @@ export const GATHER_MS_MAX = 15;
 
 /**
  * Lets the writers of a busy process append together. They wait for as long as it keeps adding records, because an entry
- * with several records costs little more than one with a single record (adr/0034).
+ * with several records costs little more than one with a single record.
  */
 export class Gathering {
   /** The number of writers that have entries to append. */

@@ -41,7 +41,7 @@ export interface Written {
  * An idempotent producer. Each broker has one request in flight, and records that arrive meanwhile share the next.
  *
  * No write depends on a new producer id. A broker gets ids from the controller, and waits 30 seconds for one that has
- * fallen silent, even after it has been replaced (ADR 32).
+ * fallen silent, even after it has been replaced (ADR 16).
  */
 export class KafkaProducer {
   readonly #client: KafkaClient;

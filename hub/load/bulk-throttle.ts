@@ -1,6 +1,6 @@
 import { setImmediate } from "node:timers";
 
-// Paces work that may wait, such as a campaign, so that the iterations of the event loop stay short (adr/0070).
+// Paces work that may wait, such as a campaign, so that the iterations of the event loop stay short (ADR 20).
 //
 // Time slices cannot do that, because most of the cost of a send comes in later iterations: the store's transactions,
 // the channel's response and its receipts. So more work starts only after a short iteration shows that those are done.

@@ -1,4 +1,5 @@
-// Decides when a person's changes are flushed, and when a write waits for flushes (adr/0068).
+// Decides when a person's changes are flushed, and when a write waits for flushes. Nobody leaves memory before
+// their flush, so the limit on waiting people grows with the memory, up to a maximum that keeps a restart short.
 //
 // The pressure of a partition is the fraction of its limits that it uses. Its levels are in `PRESSURE`.
 

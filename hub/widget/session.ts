@@ -37,7 +37,10 @@ const isForVisitor = ({ role = "assistant", status, text, files, location }: Cha
 
 /**
  * The widget's state in one tab, without a DOM. It shows and sends only what belongs to the person of the last check,
- * reopens a closed chat, and keeps each outgoing message until the hub has stored it (ADR 64).
+ * reopens a closed chat, and keeps each outgoing message until the hub has stored it.
+ *
+ * Visitors share browsers, and a page may not report a sign-out, so only the token route knows who is there. What no
+ * check has attributed to a visitor is discarded when they leave, unless the browser is offline.
  */
 export class Session {
   readonly isOpen: Signal<boolean>;

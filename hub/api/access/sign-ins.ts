@@ -15,7 +15,11 @@ const TURN_MS = 100;
 const WAITING_MAX = 500;
 const DEVICE_MS = 30 * 86_400_000;
 
-/** Limits and audits the sign-ins of agents. The store checks the passwords and issues the tokens (adr/0059). */
+/**
+ * Limits and audits the sign-ins of agents. The store checks the passwords and issues the tokens. Its own backoff would
+ * let anyone lock an agent out, because all clients reach it from the hub's address. For the same reason, the limits
+ * here apply to networks and known devices, and never to a name.
+ */
 export class SignIns {
   readonly #users: Users;
   readonly #audit: Audit;

@@ -5,7 +5,8 @@ import { checked } from "../../history/model/input.ts";
 import { callerKey } from "../access/caller.ts";
 import { type Call, json, type Route, route } from "../route.ts";
 
-// Takes the deltas of many streamed replies in one request. See adr/0087.
+// Takes the deltas of many streamed replies in one request. With a request for each, a busy worker and its hub would
+// spend most of their time on HTTP.
 
 /** The longest time for which a slow history or hub delays the response, and so the next deltas of the others. */
 const SLOW_DELTA_MS = 500;

@@ -9,7 +9,8 @@ import { invalidArgument, usageError } from "../../../common/errors.ts";
 import { toAscii, withoutSeparators } from "../../../common/text/phone-numbers.ts";
 import { international, isMobile, national } from "../../delivery/send/number-readings.ts";
 
-// Reads the phone numbers of a customer list. A number that could be someone else's is rejected (adr/0045).
+// Reads the phone numbers of a customer list. A number that could be someone else's is rejected, because
+// spreadsheets damage numbers in ways that can leave the valid number of a stranger.
 
 const SAMPLE_ROWS = 40;
 const AS_TEXT = "Format the column as text, and enter the number again";

@@ -12,7 +12,7 @@ interface Batch {
   readonly report: Promise<DeltasReport | undefined>;
 }
 
-/** Sends the text that a worker's streamed replies have due in one request. See adr/0087. */
+/** Sends the text that a worker's streamed replies have due in one request. */
 export class Deltas {
   readonly #hub: DeliveryMethods;
   readonly #endpoint: string;

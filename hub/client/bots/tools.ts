@@ -2,7 +2,7 @@ import { invalidArgument } from "../../../common/errors.ts";
 import type { ToolRequest, ToolVerdict } from "../../delivery/turn-schema.ts";
 import { jsonOf, messageOf } from "./ui-chunks.ts";
 
-// Wraps a bot's tools, so that the hub knows of each call before it runs (ADR 81).
+// Wraps a bot's tools, so that the hub knows of each call before it runs (ADR 80).
 
 export interface ToolOptions<Tools> {
   /** The tools that may run again if a crash has left the outcome of a call unknown, such as those that only read. */

@@ -26,7 +26,7 @@ const SLICE_TASKS = 2000;
 /**
  * Schedules the tasks of one account or endpoint. Each lane runs in order, and a lane that fails delays no other.
  * After many failures in a row the queue pauses, and single attempts test the other side. In a pause for unknown errors,
- * a task may overtake one that has just been rejected (adr/0024).
+ * a task may overtake one that has just been rejected.
  */
 export class Queue {
   size = 0;

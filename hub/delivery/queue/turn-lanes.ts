@@ -3,7 +3,7 @@ import type { Task } from "./backlog.ts";
 import type { Queue } from "./queue.ts";
 import { TURN_LIMITS } from "../turn-limits.ts";
 
-// Spreads a person's conversations over several lanes, if a bot answers more than one at a time (ADR 73).
+// Spreads a person's conversations over several lanes, if a bot answers more than one at a time.
 
 export const topicOf = (conversation: string): number => crc32(conversation);
 

@@ -15,8 +15,11 @@ export interface Rejection {
 const LANES_BEFORE_PAUSE = 10;
 
 /**
- * Decides whether unknown errors concern single messages or the whole account (adr/0024). "In a row" refers to the
+ * Decides whether unknown errors concern single messages or the whole account. "In a row" refers to the
  * order in which the calls started, because a channel rejects a message faster than it sends one.
+ *
+ * If every such error failed its message, a blocked account would drain its queue within seconds. If every one were
+ * retried, a bad message would block its conversation until it expires.
  */
 export class UnknownErrors {
   /** The latest lanes that were rejected since the last success, with the number of their call. */

@@ -9,6 +9,7 @@ const DISCUSSION_ROWS = 2000;
 /**
  * Returns whether a reply from the channel's own app is the first response to a customer who has just begun to write,
  * and came too soon to be typed. Meta marks its greetings and away messages in no other way. Both times are the channel's.
+ * A wrong guess only leaves the customer listed as waiting.
  */
 export async function isInstantReply(person: Person, conversation: string, timeMs: number): Promise<boolean> {
   const latestMs = timeMs % ROUNDING_MS === 0 ? timeMs + ROUNDING_MS - 1 : timeMs;

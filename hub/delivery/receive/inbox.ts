@@ -57,7 +57,11 @@ interface Question {
   readonly events: readonly ChannelEvent[];
 }
 
-/** Makes the events of channels durable. */
+/**
+ * Makes the events of channels durable. A receipt or an echo can arrive before the response to its send, when the hub
+ * does not know the channel's id yet. Unless it has a reference to its message, such an event is deferred until the
+ * running sends are recorded. Delaying the hook's response instead would make each side wait for the other.
+ */
 export class Inbox {
   readonly setAside: SetAside;
   readonly #context: Context;

@@ -2,7 +2,7 @@ import type { Message } from "../../history/internal.ts";
 import type { Context } from "../context.ts";
 import { openLink } from "./file-fetch.ts";
 
-// Loads the pictures that a channel forbids the hub to store. They are only in memory, for one context (ADR 65).
+// Loads the pictures that a channel forbids the hub to store. They are only in memory, for one context.
 
 /** The formats that the common models accept. */
 const PICTURE_TYPE = /^image\/(jpeg|png|gif|webp)(?= ?;|$)/i;

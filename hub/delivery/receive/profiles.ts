@@ -25,7 +25,7 @@ interface Lookups {
 }
 
 /**
- * Asks channels for the names that their events lack (ADR 65). The queues are separate from all others, so that no
+ * Asks channels for the names that their events lack. The queues are separate from all others, so that no
  * failure affects a message. They are only in memory, because a person's next message repeats a lost task.
  */
 export class Profiles {

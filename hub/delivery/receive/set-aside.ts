@@ -26,7 +26,7 @@ const isFor = ({ personId }: Pick<Task, "personId">, key: PersonKey | undefined)
   key !== undefined && (personId === key.id || personId === ANY_HISTORY);
 
 /**
- * Keeps the events of a person whose history cannot be read, so that their poll or hook can be confirmed (adr/0052).
+ * Keeps the events of a person whose history cannot be read, so that their poll or hook can be confirmed (ADR 51).
  * They wait in the person's lane of the deferred events, which is encrypted, durable and erased with the person.
  */
 export class SetAside {

@@ -3,7 +3,8 @@ import type { Engine, Message } from "../../history/internal.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import { personAt } from "../accounts/address-resolver.ts";
 
-// The rules for a channel's sync of earlier chats.
+// The rules for a channel's sync of earlier chats. A bot must answer every live message and no earlier one, so a synced
+// message never has the status `received`, and live content replaces its placeholder as a new message.
 
 /** The content of a placeholder waits this long for the part of the sync that names its chat. */
 export const PLACEHOLDER_WAIT_MS = 86_400_000;

@@ -16,7 +16,10 @@ export function pausesCampaign(
   return accounts.length <= 1 && (scope === "account" || templates.length <= 1);
 }
 
-/** Pauses the campaign of a message, after an error that its other messages would get too. */
+/**
+ * Pauses the campaign of a message, after an error that its other messages would get too. A person must resume it,
+ * because a channel does not tell when its limit allows more.
+ */
 export async function pauseCampaignOf({ campaigns, logger }: Context, message: Message, cause: string): Promise<void> {
   const id = campaigns.idOf(message.campaign ?? "");
   await campaigns.change(id, (old) => {

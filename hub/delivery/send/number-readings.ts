@@ -8,7 +8,7 @@ import {
 import { invalidArgument } from "../../../common/errors.ts";
 import { otherFormOf } from "../../../common/text/phone-numbers.ts";
 
-// Tells which phone numbers a row of digits without a plus sign can stand for (adr/0045).
+// Tells which phone numbers a row of digits without a plus sign can stand for.
 
 export const isMobile = (number: PhoneNumber): boolean => number.getType()?.includes("MOBILE") === true;
 

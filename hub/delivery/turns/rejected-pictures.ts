@@ -2,7 +2,8 @@ import { LRUCache } from "lru-cache";
 import type { Lease } from "./lease.ts";
 import { looksLikeOutage } from "./retries.ts";
 
-// Leaves pictures out of a context after a model has rejected them (ADR 55).
+// Leaves pictures out of a context after a model has rejected them. Leaving them out of every retry would make a
+// model answer blindly after any short outage.
 
 /** Matches how providers and their SDKs reject a picture, or a list of parts in place of a text. */
 const REJECTION =

@@ -8,7 +8,7 @@ import { unreadableCodeOf } from "./check.ts";
 import { HISTORY } from "./layout.ts";
 
 // A backup keeps small Parquet files in tar archives, because a folder and two syncs for each cost far more than its
-// bytes (adr/0085). The format is POSIX's ustar, so that `tar` can extract a file for a repair.
+// bytes (ADR 22). The format is POSIX's ustar, so that `tar` can extract a file for a repair.
 
 const PACKS = "_packs/";
 const PACKABLE = /^messages\/person=\w+\/[\d-]+\.parquet$/;

@@ -18,7 +18,7 @@ export interface ListedPerson {
 /**
  * Yields all people page by page. Meanwhile a thread reads the folders of the next page, with blocking calls, which cost
  * a fraction of asynchronous ones. Nothing waits for the thread, so on a cold or remote disk, the backup overtakes it
- * with parallel reads (adr/0085).
+ * with parallel reads.
  */
 export async function* peopleReadAhead({ keys, folder }: Services): AsyncGenerator<ListedPerson[]> {
   let worker: Worker | undefined;

@@ -1,6 +1,7 @@
 import type { Contact, Message, MessageFile, OrderItem } from "../model/schema.ts";
 
-// Describes any message in words, for models and for people (ADR 55). It runs in browsers too.
+// Describes any message in words, for models and for people. It runs in browsers too. The words are derived at
+// each read, so that a quote follows a deletion or an erasure.
 
 type Fields = Readonly<Record<string, unknown>>;
 

@@ -10,7 +10,8 @@ import type { ListOptions, Message, NewMessage } from "../model/schema.ts";
 import { checkSize } from "../model/size.ts";
 import { linesOf } from "./describe.ts";
 
-// Stores whatever a model or a tool produces, and reads any conversation in the form that a model needs (ADR 28).
+// Stores whatever a model or a tool produces, and reads any conversation in the form that a model needs.
+// What does not fit into a message becomes an attachment, because rejecting one item would lose the whole turn.
 
 const OVERFLOW = { name: "message.json", type: OVERFLOW_TYPE } as const;
 /** The maximum size of an overflow attachment, which a reader holds in memory as a whole. */

@@ -11,7 +11,7 @@ import { findRows } from "../partition/reads.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
 import { appendMessages, checkedAgainst, conflict } from "../partition/writes.ts";
 
-// Appends messages. A member's post goes to their group, and comes back as a copy like everybody else's (ADR 74).
+// Appends messages. A member's post goes to their group, and comes back as a copy like everybody else's (ADR 3).
 
 export interface Append extends AppendOptions, AppendingCaller {
   readonly name: string;

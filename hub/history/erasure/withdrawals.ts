@@ -15,7 +15,7 @@ const WAIT_MS = 5000;
 
 /**
  * Keeps a record of each deletion, cancellation and opt-out beside those of erasures, so that a restore can repeat it.
- * Repeating one twice does no harm, so the store needs no row for it (ADR 88).
+ * Repeating one twice does no harm, so the store needs no row for it (ADR 50).
  */
 export class Withdrawals {
   readonly #parts: Pick<Services, "folder" | "logger">;

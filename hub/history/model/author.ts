@@ -1,6 +1,6 @@
 import type { Message } from "./schema.ts";
 
-// Says who wrote a message, from the facts that are stored with it (ADR 63). It runs in browsers too.
+// Says who wrote a message, from the facts that are stored with it (ADR 57). It runs in browsers too.
 
 export type Author = "customer" | "agent" | "bot" | "automatic" | "unknown";
 

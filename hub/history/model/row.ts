@@ -110,7 +110,7 @@ export const OVERFLOW_TYPE = "application/vnd.concord.message+json";
 
 /**
  * What a row stores: a message that readers see, the remains of a deleted one, an earlier version of a message, the
- * details of a conversation (ADR 72), or the usage of a bot's attempt (ADR 82).
+ * details of a conversation, or the usage of a bot's attempt (ADR 72).
  */
 export type Kind = "message" | "tombstone" | "version" | "details" | "usage";
 

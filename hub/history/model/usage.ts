@@ -3,7 +3,7 @@ import { kindOf } from "./row.ts";
 import type { Message } from "./schema.ts";
 import { CLOSED, count, name, optional } from "./schemas/fields.ts";
 
-// Each attempt at a turn has a hidden row in its person's history, which no deletion of messages touches (ADR 82).
+// Each attempt at a turn has a hidden row in its person's history, which no deletion of messages touches (ADR 72).
 
 /** What the models of an attempt have used so far. */
 export const TokenUsage = Type.Object(

@@ -3,8 +3,11 @@ import { channelIdsOf, idsOf, messageOf, type Row } from "../model/row.ts";
 import type { StoredFile } from "./layout.ts";
 import { hashOfId, type Summary } from "./summary.ts";
 
-// Builds and queries the `FileIndex` of a key entry (adr/0069). The rows under a file's name never change, so what an
+// Builds and queries the `FileIndex` of a key entry. The rows under a file's name never change, so what an
 // index says about the files that it names is true at any later time.
+//
+// It saves a bucket's listing and the reads of summaries for an inactive person. It is used only with Kafka, because a
+// journal in the store goes back in time with an undetected restore, and only a listing then shows the newer files.
 
 /** The store keeps every key entry in memory, so an index is limited to about a kilobyte. */
 const FILES_MAX = 20;

@@ -14,7 +14,8 @@ import { unconvertStatistics } from "hyparquet-writer/src/unconvert.js";
 import { invariant } from "../../../common/assert.ts";
 
 // Writes the `FileMetaData` of parquet.thrift for flat columns without indexes. The bytes equal those of the library's
-// `finish`, which takes a third of the time of a small file (ADR 62).
+// `finish`, which takes a third of the time of a small file. A test compares both, so this file can go once the
+// library is as fast.
 
 type Writer = ParquetWriter["writer"];
 

@@ -18,7 +18,7 @@ interface Resident {
   users: number;
 }
 
-/** Keeps one object for each person of a partition who is in use or not flushed, and caches the others (adr/0068). */
+/** Keeps one object for each person of a partition who is in use or not flushed, and caches the others. */
 export class PeopleInMemory<Person extends Resident> {
   readonly #pinned = new Map<string, Person>();
   readonly #cached: LRUCache<string, Person>;

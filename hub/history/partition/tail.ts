@@ -31,7 +31,7 @@ interface Effects {
   readonly released?: readonly string[] | undefined;
   /** The number of the previous change, if this one does not follow it directly. */
   readonly previous?: number | undefined;
-  /** The channel's id of a part that was sent, if the change adds nothing else and causes no event (adr/0053). */
+  /** The channel's id of a part that was sent, if the change adds nothing else and causes no event (ADR 36). */
   readonly part?: string | undefined;
 }
 
@@ -116,7 +116,7 @@ export interface PendingCopy {
   readonly members: readonly string[];
   readonly isNew: boolean;
   readonly isDelta: boolean;
-  /** The time of a stream's delta, which at first needs to reach only the members who have followers (adr/0086). */
+  /** The time of a stream's delta, which at first needs to reach only the members who have followers (ADR 3). */
   streamedMs?: number;
 }
 

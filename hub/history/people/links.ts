@@ -11,7 +11,7 @@ import type { Person } from "../partition/person.ts";
 import { feedPositionOf } from "../partition/positions.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
 
-// A link is stored as two halves, one in the key entry of each history. It is valid only while both exist (ADR 41).
+// A link is stored as two halves, one in the key entry of each history. It is valid only while both exist (ADR 49).
 
 /** One history. A later history of the same name has another `id`. */
 export interface Member {

@@ -17,7 +17,7 @@ import type { ForPerson, Runner } from "../partition/runner.ts";
 import { keepMsOf, type Services } from "../partition/services.ts";
 import type { Member } from "./links.ts";
 
-// Private notes are entries of the store, which no reader of messages knows (ADR 66). The key of one is
+// Private notes are entries of the store, which no reader of messages knows. The key of one is
 // `notes/<pseudonym>/<id of the history>/<hash of the note's id>`, and its value is encrypted with the person's key.
 
 const PURPOSE = "note";

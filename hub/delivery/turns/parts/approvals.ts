@@ -29,7 +29,7 @@ import { phrasesIn } from "../phrases.ts";
 import { ownSpanIn } from "../reply-ids.ts";
 import { storedPieces } from "./pieces.ts";
 
-// Asks a person about the calls at the end of an answer, and applies their decision to it (ADR 81).
+// Asks a person about the calls at the end of an answer, and applies their decision to it (ADR 80).
 
 /** The answer that a turn's message has decided. */
 export interface Decided {

@@ -19,7 +19,7 @@ import { repliesOf, storeReply, withFormat } from "../replies.ts";
 import { commitToAnswer } from "./approvals.ts";
 import { storedPieces } from "./pieces.ts";
 
-// Stores a call before its tool runs, and the result before the model goes on, so that a retry repeats neither (ADR 81).
+// Stores a call before its tool runs, and the result before the model goes on, so that a retry repeats neither (ADR 80).
 
 const UNKNOWN =
   "An earlier call of this tool was interrupted, and may have had its effect. It was not run again. Tell the user";

@@ -3,7 +3,7 @@ import { hasContent, messageOf, type Row } from "../row.ts";
 import type { Message, VersionSwitch } from "../schema.ts";
 import { type Details, type DetailsRecord, type StoredBranch, withoutBranch } from "./details.ts";
 
-// Derives the changes to rows from the one record that switches a conversation's version (ADR 84).
+// Derives the changes to rows from the one record that switches a conversation's version (ADR 72).
 
 /** Hides one end of a conversation, shows another, or does both. */
 export interface Switch {

@@ -33,7 +33,7 @@ export interface AnswerHooks {
   failedForGood(): void;
 }
 
-/** Reads a model's stream, and decides from its parts whether it is a whole answer (ADR 56). */
+/** Reads a model's stream, and decides from its parts whether it is a whole answer (ADR 80). */
 export class Answer {
   /** Says what may be wrong with an answer that is sent anyway. */
   warning: ConcordError | undefined;

@@ -1,7 +1,7 @@
 import type { Message, MessageChunk, MessagePart } from "../schema.ts";
 import { isFinished } from "./chunks.ts";
 
-// An answer can end with calls that wait for its person, whose next message decides them (ADR 81). It runs in browsers too.
+// An answer can end with calls that wait for its person, whose next message decides them (ADR 80). It runs in browsers too.
 
 /** The data part in which a page sends its decisions, as chunks. */
 export const DECISION = "data-concord-decision";

@@ -8,7 +8,7 @@ import { commitDetails, findDetails, type Stored } from "./details.ts";
 import type { Person } from "../person.ts";
 import { findRow, newestRows, rowAt } from "../reads.ts";
 
-// Records that an answer was stopped or has failed, so that bots and pages learn of it after any restart (ADR 73).
+// Records that an answer was stopped or has failed, so that bots and pages learn of it after any restart (ADR 57).
 
 /** Stops the growing answers of a conversation, and the turns of all its messages so far. */
 export async function stopAnswers(person: Person, conversation: string): Promise<Stored> {

@@ -2,7 +2,7 @@ import { crc32 } from "node:zlib";
 import type { Activity, PersonKey, Stamp, Wait } from "../../keys/keys.ts";
 import type { Message } from "../../model/schema.ts";
 
-// Keeps one wait for each conversation of a person (ADR 75). `Activity.waiting` and `asked` are the oldest of them.
+// Keeps one wait for each conversation of a person (ADR 40). `Activity.waiting` and `asked` are the oldest of them.
 // Releases up to 0.5.0 stored only those two.
 
 /** Beyond this, the oldest wait is dropped. The person still waits in the others. */
