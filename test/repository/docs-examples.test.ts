@@ -3,7 +3,6 @@ import { stripTypeScriptTypes } from "node:module";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
-import { withoutRemovedProperties } from "../compat/released/breaks.ts";
 import { Child } from "../support/child.ts";
 import { temporaryFolder } from "../support/folder.ts";
 import { buildTypes, tsc } from "./built-types.ts";
@@ -78,8 +77,7 @@ symlinkSync(join(ROOT, "node_modules"), join(directory, "node_modules"));
 /** Returns the compiler's errors, each with the line of its document. */
 async function typeErrors(examples: readonly Example[]): Promise<readonly string[]> {
   for (const [at, { path, code }] of examples.entries()) {
-    const current = path.endsWith("/names.md") ? withoutRemovedProperties(code) : code;
-    const moved = current.replaceAll('from "./', `from "${join(ROOT, dirname(path))}/`);
+    const moved = code.replaceAll('from "./', `from "${join(ROOT, dirname(path))}/`);
     writeFileSync(join(directory, `example-${at}.mts`), moved);
   }
   const compilerOptions = {

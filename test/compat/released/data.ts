@@ -2,7 +2,7 @@ import type { HttpRequest } from "./apis.ts";
 import { base64, get, json, post, put, remove } from "./http-requests.ts";
 
 // The writes that make a release store every kind of data that its format has. TTLs are long, because the remaining
-// time is compared. Those of keys are near the limit, because they keep running while the data is stored.
+// time is compared. Those of keys are near the limit.
 
 const DAY = 86_400;
 const CENTURIES = 100_000 * DAY;

@@ -23,14 +23,15 @@ export type RunCommand = (argv: readonly string[], env: Readonly<Record<string, 
 /** These fields describe a moment or a single request, or are text for people. They are not recorded. */
 const MOMENTARY = new Set(["state", "problem", "timestamp", "requestId", "x-request-id", "title", "details"]);
 /** A hub chooses the values of these fields at random. */
-const GENERATED_FIELDS = /(?<="(cursor|token|lease|salt|pseudonym|secret|historyId|history_id)":")[^"]+/g;
+const GENERATED_FIELDS = /(?<="(cursor|token|lease|salt|pseudonym|secret|traceparent|historyId|history_id)":")[^"]+/g;
 const GENERATED_IDS = /(?<=\b|%22)(ms|fi|turn|evt|re)_[\w-]{16,}/g;
 /** Requests give only times in 2020, so any other time comes from the hub's clock. */
 const CLOCK_TIMES = /\b(?!2020)\d{4}-\d\d-\d\dT[\d:.]+Z/g;
 
 function withoutMomentary(this: object, field: string, value: unknown): unknown {
-  const isStateOfCampaign = field === "state" && "counts" in this;
-  return MOMENTARY.has(field) && !isStateOfCampaign ? undefined : value;
+  // The state of a campaign or a tenant is stored, and so is the title of a conversation.
+  const isStored = field === "state" ? "counts" in this || "prefix" in this : field === "title" && "name" in this;
+  return MOMENTARY.has(field) && !isStored ? undefined : value;
 }
 
 /** Sends requests to a hub over HTTP, gRPC or the command line. */

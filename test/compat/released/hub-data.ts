@@ -17,6 +17,10 @@ export interface HubSecrets {
   readonly narrow: string;
   /** The token of an agent who has signed in. Releases before 0.4.0 have none. */
   readonly agent?: string;
+  /** The token of the tenant `acme`. Releases before 0.7.0 have none. */
+  readonly tenant?: string;
+  /** A person's token that was revoked. Releases before 0.7.0 have none. */
+  readonly revoked?: string;
   /** When the recording ended. Tests set their clock to it, so that nothing has expired. */
   readonly timeMs: number;
 }
@@ -24,6 +28,7 @@ export interface HubSecrets {
 export type Tokens = Required<Omit<HubSecrets, "timeMs">>;
 
 export const ANN = "/v1/people/ann";
+export const IDA = "/v1/people/web:ida";
 export const CLUB = "/v1/people/group:club";
 
 export const upload = (person: string, name: string, body: string): HttpRequest => ({
@@ -54,6 +59,8 @@ const SETUP: readonly HubRequest[] = [
   json("PUT", "/v1/endpoints/desk", { url: `${SERVICE_URL}/handovers`, secret: SECRET, types: ["person.handover"] }),
   json("PUT", "/v1/accounts/support", { type: "sandbox" }),
   json("PUT", "/v1/accounts/complaints", { type: "sandbox" }),
+  json("PUT", "/v1/accounts/acme:shop", { type: "sandbox" }),
+  json("PUT", "/v1/endpoints/agent", { pull: true, conversations: ["agent-1", "agent-2"], allTenants: true }),
 ];
 
 export const AGENT = { name: "kim", password: "correct horse battery" };
@@ -68,7 +75,10 @@ export const say = (account: string, from: string, text: string): HttpRequest =>
 export const nextTurn = (endpoint: string, options: object = {}): HttpRequest =>
   post(`/v1/endpoints/${endpoint}/next`, { quietMs: 0, ...options });
 
-/** Leaves two opt-outs, one of an erased person, a scheduled message, and a paused campaign with a parked message. */
+/**
+ * Leaves two opt-outs, one of an erased person, a scheduled message, a paused campaign with a parked message, and a
+ * cancelled one.
+ */
 function campaignWrites(round: number): readonly HubRequest[] {
   const campaign = `sale-${round}`;
   const offer = (to: string) => ({ account: "promo", to, id: campaign, text: "Sale", campaign });
@@ -81,6 +91,9 @@ function campaignWrites(round: number): readonly HubRequest[] {
     post(`/v1/campaigns/${campaign}/pause`),
     post("/v1/messages", offer("parked")),
     post("/v1/messages", { account: "promo", to: "later", id: `due-${round}`, text: "Reminder", sendAt }),
+    post("/v1/messages", { ...offer("spared"), campaign: `cancelled-${round}`, id: `cancelled-${round}`, sendAt }),
+    post(`/v1/campaigns/cancelled-${round}/cancel`),
+    { ...get(`/v1/campaigns/cancelled-${round}`), until: '"accepted":0' },
   ];
 }
 
@@ -136,6 +149,72 @@ function assistantWrites(round: number): readonly HubRequest[] {
   ];
 }
 
+/** Leaves a tenant's customer, and an erased tenant. */
+const tenantWrites = (round: number): readonly HubRequest[] => [
+  say("acme:shop", "ann", `Do you ship to Norway? ${round}`),
+  json("PUT", `/v1/tenants/closed-${round}`, {}),
+  post(`/v1/people/closed-${round}:ann/messages`, { text: "Private" }),
+  remove(`/v1/tenants/closed-${round}`),
+  { ...get(`/v1/tenants/closed-${round}`), until: '"erased"' },
+];
+
+/** Takes a turn, and answers with a stored tool call, reasoning, a source and data. It also reports the usage. */
+export function agentTurn(endpoint: string): readonly HubRequest[] {
+  const route = (name: string, body: object) => post(`/v1/endpoints/${endpoint}/${name}`, body);
+  const [lease, show] = ["<lease>", { tools: ["weather"], sources: true }];
+  const call = { lease, show, toolCallId: "call-1", toolName: "weather", input: { city: "Oslo" } };
+  const streamed = (type: string, delta: string) => [
+    { type: `${type}-start`, id: type },
+    { type: `${type}-delta`, id: type, delta },
+    { type: `${type}-end`, id: type },
+  ];
+  const chunks = [
+    ...streamed("reasoning", "The tool says so."),
+    { type: "source-url", sourceId: "1", url: "https://example.com/oslo" },
+    { type: "data-forecast", id: "1", data: { degrees: 21.5 } },
+    ...streamed("text", "It is sunny."),
+    { type: "finish" },
+  ];
+  return [
+    nextTurn(endpoint, { leaseMs: 120_000 }),
+    ...[route("tool", call), route("tool", { ...call, output: { sky: "clear" } })],
+    route("reply", { lease, show, sequence: 0, chunks, repeatTools: true }),
+    route("usage", { lease, model: "small", inputTokens: 120, cachedTokens: 100, outputTokens: 7, reasoningTokens: 3 }),
+    route("confirm", { leases: [lease] }),
+  ];
+}
+
+/** Leaves a rated answer with parts, its row of usage, and a conversation that has switched back to its first answer. */
+function agentWrites(round: number): readonly HubRequest[] {
+  const question = { text: "How is the weather?", body: { model: "small" }, recordFailure: true };
+  const conversation = `switch-${round}`;
+  const answer = (id: string, fields: object = {}) =>
+    post(`${IDA}/messages`, { id: `${id}-${round}`, conversation, role: "assistant", text: id, ...fields });
+  return [
+    post(`${IDA}/tokens`, { verbs: ["read", "post"] }),
+    post(`${IDA}/messages`, { id: `weather-${round}`, conversation: `agent-${round}`, ...question }, bearer("<token>")),
+    ...agentTurn("agent"),
+    ...[answer("first"), answer("second", { replaces: `first-${round}` })],
+    post(`${IDA}/conversations/${conversation}/choose`, { message: `first-${round}` }),
+    json("PATCH", `${IDA}/messages/first-${round}`, { rating: "positive" }),
+  ];
+}
+
+export const USAGE: HttpRequest = post("/v1/sql", {
+  sql: "SELECT person, conversation, endpoint, outcome, model, inputTokens, cachedTokens, outputTokens, reasoningTokens FROM usage WHERE model = 'small' ORDER BY conversation",
+});
+
+/** These follow the backup, whose restore must repeat them from the records in `removals/`. */
+export const WITHDRAWALS: readonly HubRequest[] = [
+  remove(`${ANN}/messages/edited-2`),
+  remove("/v1/people/dan"),
+  say("promo", "buyer", "Stop!"),
+  { ...get("/v1/people/sandbox:buyer"), until: '"optedOut":true' },
+  post("/v1/campaigns/sale-2/cancel"),
+  remove("/v1/tenants/acme"),
+  { ...get("/v1/tenants/acme"), until: '"erased"' },
+];
+
 /** The first round ends in Parquet files. The second changes some of those messages, and stays in the journal. */
 export function hubWrites(round: 1 | 2): readonly HubRequest[] {
   const [group, erased] = ["/v1/people/group:hikers", `/v1/people/erased-${round}`];
@@ -167,6 +246,11 @@ export function hubWrites(round: 1 | 2): readonly HubRequest[] {
     ...handoverWrites(round),
     ...staffWrites(round),
     ...assistantWrites(round),
+    ...tenantWrites(round),
+    ...agentWrites(round),
+    // A deletion waits for the continuous backup, which then has all of the above.
+    post(`${IDA}/messages`, { id: `last-${round}`, text: "Deleted" }),
+    remove(`${IDA}/messages/last-${round}`),
   ];
 }
 
@@ -197,6 +281,12 @@ export function hubQuestions(round: 1 | 2, files: readonly string[], tokens: Tok
       get(path),
     ),
     ...[`${CLUB}/conversations/club/members`, "/v1/people/dan/conversations"].map((path) => get(path)),
+    ...["/v1/tenants", `${IDA}/messages`, `${IDA}/conversations`].map((path) => get(path)),
+    ...["/v1/me", "/v1/people", "/v1/people/acme:sandbox:ann/messages", `${ANN}/messages`].map((path) =>
+      get(path, bearer(tokens.tenant)),
+    ),
+    get(`${IDA}/messages`, bearer(tokens.revoked)),
+    USAGE,
     ...retriable(round),
     get("/v1/people/sandbox:ann/messages"),
   ];

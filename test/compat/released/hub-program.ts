@@ -15,9 +15,11 @@ export async function startHubProgram(
   program: ReleasedProgram,
   release: Release,
   dataDir: string,
+  flags: readonly string[] = [],
 ): Promise<HubProgram> {
   const [listen, grpcAddress] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
-  const child = program.start(["hub", `--listen=${listen}`, `--listen-grpc=${grpcAddress}`, `--data-dir=${dataDir}`], {
+  const addresses = [`--listen=${listen}`, `--listen-grpc=${grpcAddress}`];
+  const child = program.start(["hub", ...addresses, `--data-dir=${dataDir}`, ...flags], {
     ...(release.json("hub/variables.json") as Readonly<Record<string, string>>),
     CONCORD_HUB_CONFIG_FILE: release.path("hub/config.yaml"),
     CONCORD_HUB_CONNECTORS: release.path("hub/connector.js"),

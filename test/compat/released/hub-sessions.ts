@@ -1,7 +1,7 @@
 import { bearer } from "./access.ts";
 import { get, json, post, remove } from "./http-requests.ts";
 import type { HubRequest } from "./hub-client.ts";
-import { ANN, CLUB, nextTurn, NOTICE, say, upload } from "./hub-data.ts";
+import { agentTurn, ANN, CLUB, IDA, nextTurn, NOTICE, say, upload, USAGE } from "./hub-data.ts";
 import { SECRET, SERVICE_URL } from "./hub-service.ts";
 
 // The requests that are recorded with a new hub. A placeholder such as `<fi>` stands for the last such value.
@@ -172,7 +172,6 @@ const INBOX: readonly HubRequest[] = [
   get("/v1/people/sandbox:vic"),
 ];
 
-const IDA = "/v1/people/web:ida";
 const CHAT = `${IDA}/conversations/trip`;
 
 const ASSISTANT: readonly HubRequest[] = [
@@ -189,6 +188,28 @@ const ASSISTANT: readonly HubRequest[] = [
   ...[get("/v1/people/dan/messages"), get(`${CLUB}/conversations/club/members`)],
   ...[upload(IDA, "map.txt", "North"), post("/v1/people/dan/files/forward", { from: "web:ida", id: "<fi>" })],
   remove(CHAT, bearer("<token>")),
+];
+
+const LEA = "/v1/people/web:lea";
+const agent = (route: string, body: object): HubRequest => post(`/v1/endpoints/agent/${route}`, body);
+
+const AGENTS: readonly HubRequest[] = [
+  json("PUT", "/v1/endpoints/agent", { pull: true, conversations: ["agent"] }),
+  post(`${LEA}/tokens`, { verbs: ["read", "post", "manage"] }),
+  post(`${LEA}/messages`, { id: "q", conversation: "agent", text: "Sun?", body: { n: 1 } }, bearer("<token>")),
+  ...agentTurn("agent"),
+  ...[get(`${LEA}/messages`), get(`${LEA}/messages`, bearer("<token>")), USAGE],
+  json("PATCH", `${LEA}/messages/<re>`, { rating: "negative" }, bearer("<token>")),
+  post(`${LEA}/messages`, { id: "q2", conversation: "agent", text: "Rain?", recordFailure: true }, bearer("<token>")),
+  nextTurn("agent", { leaseMs: 120_000, hideReasoning: false }),
+  ...["ai", "openai", "responses", "ui"].map((format) => agent("context", { lease, format, toolBytes: 1000 })),
+  agent("reply", { lease, index: 0, status: "open", text: "No" }),
+  agent("deltas", { deltas: [{ lease, index: 0, delta: " rain.", offset: 2 }] }),
+  get(`${LEA}/messages?limit=1`),
+  json("PATCH", `${LEA}/conversations/agent`, { title: "Weather in Oslo" }),
+  get(`${LEA}/search?search=weather`),
+  ...[remove(`${LEA}/tokens`), { ...get(`${LEA}/messages`, bearer("<token>")), until: '"status":401' }],
+  remove("/v1/people/nobody", { prefer: "handling=lenient" }),
 ];
 
 const call = (method: string, ...messages: readonly object[]) => ({ service: "concord.hub.v1.Hub", method, messages });
@@ -240,6 +261,22 @@ const COMMANDS: readonly HubRequest[] = [
   ["erase", "kim", "--alone", "--remove-opt-out"],
 ].map((words) => ({ argv: ["hub", ...words, "--output=json"] }));
 
+const TENANTS: readonly HubRequest[] = [
+  json("PUT", "/v1/tenants/acme", { keepHistorySeconds: 63_072_000 }),
+  json("PUT", "/v1/accounts/acme:shop", { type: "sandbox" }),
+  json("PUT", "/v1/endpoints/everyone", { pull: true, conversations: ["acme:shop"], allTenants: true }),
+  say("acme:shop", "ann", "Do you ship to Norway?"),
+  ...["tenants", "tenants/acme", "people/acme:sandbox:ann/messages"].map((path) => get(`/v1/${path}`)),
+  post("/v1/people/acme:sandbox:ann/links", { person: "web:17" }),
+  post("/v1/people/old:ann/messages", { text: "Before the tenant" }),
+  ...[{}, { adopt: true }].map((body) => json("PUT", "/v1/tenants/old", body)),
+  ...[call("GetTenant", { name: "acme" }), call("ListTenants", {}), call("RevokeTokens", { person: "old:ann" })],
+  call("CreateToken", { person: "old:ann", conversations: { values: [{ stringValue: "support" }] } }),
+  { argv: ["hub", "tenant", "list", "--output=json"] },
+  ...[remove("/v1/tenants/old"), { ...get("/v1/tenants/old"), until: '"erased"' }],
+  json("PUT", "/v1/tenants/old", {}),
+];
+
 export const HUB_REQUESTS: readonly HubRequest[] = [
   ...HISTORY,
   ...DELIVERY,
@@ -252,4 +289,6 @@ export const HUB_REQUESTS: readonly HubRequest[] = [
   ...GRPC,
   ...COMMANDS,
   ...ASSISTANT,
+  ...AGENTS,
+  ...TENANTS,
 ];

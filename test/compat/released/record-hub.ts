@@ -1,9 +1,10 @@
 import { cpSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { bearer } from "./access.ts";
 import { sendHttp } from "./apis.ts";
-import { get, post } from "./http-requests.ts";
+import { get, post, remove } from "./http-requests.ts";
 import { HubClient, type HubRequest } from "./hub-client.ts";
-import { AGENT, ANN, hubQuestions, hubWrites, type Tokens } from "./hub-data.ts";
+import { AGENT, ANN, IDA, hubQuestions, hubWrites, type Tokens, WITHDRAWALS } from "./hub-data.ts";
 import { type HubProgram, startHubProgram } from "./hub-program.ts";
 import { HubService } from "./hub-service.ts";
 import { HUB_REQUESTS } from "./hub-sessions.ts";
@@ -19,6 +20,7 @@ export async function recordHub(program: ReleasedProgram, recorder: Recorder, wo
   // The service does not respond, so messages and events stay in their queues.
   const respond = service.fault("hang", { times: Infinity });
   await recordData(program, recorder, work);
+  await recordRemovals(program, recorder, join(work, "data"));
   respond();
   await recordClusterBackup(program, recorder, join(work, "cluster"));
   await recordApis(program, recorder, join(work, "apis"));
@@ -54,8 +56,8 @@ async function createTokens(program: ReleasedProgram, hub: HubProgram): Promise<
     if (status !== 0) throw new Error(err);
     user = out.trim();
   }
-  const issue = async (scope: object): Promise<string> => {
-    const request = post(`${ANN}/tokens`, { ttlSeconds: 86_400, ...scope }, { authorization: `Bearer ${root}` });
+  const issue = async (scope: object, person = ANN): Promise<string> => {
+    const request = post(`${person}/tokens`, { ttlSeconds: 86_400, ...scope }, bearer(root));
     return ((await sendHttp(url, request)).body as { readonly token: string }).token;
   };
   const narrow = await issue({ verbs: ["read", "post"], conversations: ["ai"] });
@@ -64,19 +66,30 @@ async function createTokens(program: ReleasedProgram, hub: HubProgram): Promise<
   });
   if (added.status !== 0) throw new Error(added.err);
   const agent = ((await sendHttp(url, post("/v1/sign-in", AGENT))).body as { readonly token: string }).token;
-  return { root, user, person: await issue({}), narrow, agent };
+  const tenant = await program.concord([
+    ...["hub", "tenant", "add", "acme", "--keep-history=730d", `--data-dir=${dataDir}`, `--url=${url}`],
+  ]);
+  if (tenant.status !== 0) throw new Error(tenant.err);
+  const revoked = await issue({}, IDA);
+  await sendHttp(url, remove(`${IDA}/tokens`, bearer(root)));
+  return { root, user, person: await issue({}), narrow, agent, tenant: tenant.out.trim(), revoked };
 }
 
-/** Records a data directory after a graceful stop and after a later kill, a backup and an export. */
+/** Records a data directory after a graceful stop and after a later kill, a backup, a continuous backup and an export. */
 async function recordData(program: ReleasedProgram, recorder: Recorder, work: string): Promise<void> {
   const { release } = recorder;
-  const [directory, backup] = [join(work, "data"), join(work, "backup")];
+  const [directory, backup, continuous] = [join(work, "data"), join(work, "backup"), join(work, "continuous")];
   let tokens: Tokens | undefined;
   for (const [round, name] of [
     [1, "stopped"],
     [2, "killed"],
   ] as const) {
-    await using hub = await startHubProgram(program, release, directory);
+    await using hub = await startHubProgram(
+      program,
+      release,
+      directory,
+      round === 2 ? [`--backup-to=${continuous}`] : [],
+    );
     using client = clientOf(program, recorder, hub);
     tokens ??= await createTokens(program, hub);
     await succeed(client, hubWrites(round));
@@ -84,19 +97,29 @@ async function recordData(program: ReleasedProgram, recorder: Recorder, work: st
     await recorder.recordWith(`hub/${name}.jsonl`, hubQuestions(round, files, tokens), (request) =>
       client.ask(request),
     );
-    if (name === "killed")
+    if (name === "stopped") await succeed(client, [{ argv: ["hub", "export-key", `--data-dir=${directory}`] }]);
+    else
       await succeed(client, [
         { argv: ["hub", "export", "ann", join(work, "export.zip")] },
-        { argv: ["hub", "export-key", `--data-dir=${directory}`] },
         { argv: ["hub", "backup", backup] },
       ]);
     await hub.child.stop(name === "killed" ? "SIGKILL" : "SIGTERM");
     recorder.archive(directory, `hub/${name}`);
   }
   recorder.archive(backup, "hub/backup");
+  recorder.archive(continuous, "hub/continuous");
   cpSync(join(directory, "encryption.key"), release.path("hub/encryption.key"));
   cpSync(join(work, "export.zip"), release.path("hub/export.zip"));
   writeFileSync(release.path("hub/secrets.json"), JSON.stringify({ ...tokens, timeMs: Date.now() }));
+}
+
+/** Records the history's folder after removals that the backup lacks. */
+async function recordRemovals(program: ReleasedProgram, recorder: Recorder, directory: string): Promise<void> {
+  await using hub = await startHubProgram(program, recorder.release, directory);
+  using client = clientOf(program, recorder, hub);
+  await succeed(client, WITHDRAWALS);
+  await hub.child.stop("SIGKILL");
+  recorder.archive(join(directory, "history"), "hub/later-history");
 }
 
 /** Records the backup of a history on a cluster, which has the hub's keys in place of a snapshot of the store. */
@@ -121,7 +144,7 @@ async function recordApis(program: ReleasedProgram, recorder: Recorder, director
   await using hub = await startHubProgram(program, recorder.release, directory);
   using client = clientOf(program, recorder, hub);
   await recorder.recordWith("hub/requests.jsonl", HUB_REQUESTS, (request) => client.askWithPlaceholders(request));
-  const bodyOf = async (path: string): Promise<unknown> => (await sendHttp(hub.url, get(path))).body;
+  const bodyOf = async (path: string): Promise<unknown> => (await sendHttp(hub.url, get(path, bearer(hub.root)))).body;
   const names = {
     defaults: flagDefaults((await program.concord(["hub", "--help"])).out),
     http: httpNames((await bodyOf("/openapi.json")) as object),

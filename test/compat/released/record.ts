@@ -22,6 +22,7 @@ import { ReleasedProgram, SLOW, startMember } from "./program.ts";
 import { recordAccess } from "./record-access.ts";
 import { recordHub } from "./record-hub.ts";
 import { recordJoining } from "./record-joining.ts";
+import { recordVersion3 } from "./record-version3.ts";
 import { moveIntoCheckpoint, Recorder, revisionAt, ship, writeAll } from "./recorder.ts";
 import { Release } from "./release.ts";
 import { ADMIN, responseOfCommand, COMMANDS, ETCD, GATEWAY, REST, SESSION } from "./sessions.ts";
@@ -207,11 +208,12 @@ recordManual();
 const machineVersion = await recordApis();
 await recordData();
 await recordAncestry();
-if (machineVersion >= 2) await recordAccess(program, recorder, join(work, "access"));
+await recordAccess(program, recorder, join(work, "access"));
+await recordVersion3(program, recorder, join(work, "version3"));
 await recordJoining(program, recorder, join(work, "joining"));
 await recordOperator();
 await recordHub(program, recorder, join(work, "hub"));
-writeFileSync(release.path("release.json"), JSON.stringify({ version, commit, machineVersion }));
+writeFileSync(release.path("release.json"), JSON.stringify({ version, commit, machineVersion, timeMs: Date.now() }));
 for (const earlier of Release.all().filter((each) => each.version !== Release.last().version))
   for (const name of PROGRAMS) rmSync(earlier.path(name), { recursive: true, force: true });
 execFileSync("node_modules/.bin/oxfmt", [release.path()], {

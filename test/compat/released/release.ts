@@ -35,6 +35,11 @@ export class Release {
     return (this.json("release.json") as { readonly machineVersion?: number }).machineVersion ?? 1;
   }
 
+  /** When the recording ended. Releases before 0.7.0 have no such time, because their TTLs pause during a stop. */
+  get timeMs(): number | undefined {
+    return (this.json("release.json") as { readonly timeMs?: number }).timeMs;
+  }
+
   path(...parts: readonly string[]): string {
     return join(FOLDER, this.version, ...parts);
   }

@@ -87,6 +87,11 @@ export const REST: readonly HttpRequest[] = [
   put("", "no key"),
   post("/api/v1/txn", { sucess: [] }),
   get("/api/v1/nothing"),
+  put("rest%2Fjson", '{"env":"prod"}', { "content-type": "application/json" }),
+  get(`/api/v1/kv?prefix=rest%2F&partial=true&where=${encodeURIComponent('{"/env":"prod"}')}`),
+  put("rest%2Fjson", "{}", { "x-http-method-override": "DELETE" }),
+  ...[remove("/api/v1/kv?prefix="), remove("/api/v1/kv?prefix=&all=true")],
+  post("/api/v1/txn", { success: [{ delete: { keyText: "", prefix: true, all: true } }] }),
   get("/api/v1/status"),
 ];
 
@@ -332,7 +337,11 @@ export const COMMANDS: readonly CommandLine[] = [
   commandLine("lease revoke 2b -o json"),
   commandLine("import - --prefix c/ --format properties --dry-run --exit-code --values -o json", "url=db\\:5432"),
   commandLine("import - --prefix c/ --format yaml --document 2 -o json", "a: 1\n---\nlog: { level: warn }"),
+  commandLine("export c/ --format yaml --drop-ttls"),
+  commandLine('get c/ --prefix --count --partial --where {"/level":"warn"} -o json'),
   commandLine("del c/ --prefix -o json"),
+  { argv: ["del", "", "--prefix", "--all", "-o", "json"] },
+  commandLine("raise-version --yes -o json"),
   commandLine("compact <revision> -o json"),
   commandLine("members list -o json"),
   commandLine("members remove nobody -o json"),

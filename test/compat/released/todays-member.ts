@@ -15,7 +15,7 @@ export interface TodaysMember extends AsyncDisposable {
 
 /**
  * @param fill - populates the data directory before the start
- * @param flags - say how the member finds its cluster. The default is `staticFlags`.
+ * @param flags - say how the member finds its cluster. The default is `staticFlags`, and to keep all history.
  */
 export async function startTodaysMember(
   fill?: (dataDirectory: string) => unknown,
@@ -24,8 +24,8 @@ export async function startTodaysMember(
   const directory = join(temporaryFolder(), "data");
   await fill?.(directory);
   const url = `http://127.0.0.1:${await freePort()}`;
-  const argv = [`--data-dir=${directory}`, "--auto-compaction-retention=0", `--listen-client-urls=${url}`];
-  argv.push(...(flags ?? (await staticFlags())));
+  const argv = [`--data-dir=${directory}`, `--listen-client-urls=${url}`];
+  argv.push(...(flags ?? [...(await staticFlags()), "--auto-compaction-retention=0"]));
   const chosenName = argv.some((flag) => flag.startsWith("--join=")) ? replicaName(directory) : undefined;
   const server = new NodeServer(
     new ConfigurationSource(() => loadConfiguration(argv, {}, { chosenName })),

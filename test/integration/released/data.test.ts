@@ -1,24 +1,41 @@
-import { expect, test } from "vitest";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { connect } from "../../../node/client/connect.ts";
+import type { MemberStatus } from "../../../node/contract/admin.ts";
 import { MACHINE_VERSION_MAX } from "../../../node/machine/versions.ts";
+import { decodeSegmentHeader } from "../../../node/storage/wal/format.ts";
 import { bearer, CONSUMED, PASSWORD, type Secrets } from "../../compat/released/access.ts";
 import { sendHttp, type HttpResponse, type HttpRequest } from "../../compat/released/apis.ts";
 import { CONTINUED_KEY } from "../../compat/released/data.ts";
 import { get, type Headers, put } from "../../compat/released/http-requests.ts";
 import { joinFlags } from "../../compat/released/joining.ts";
+import { staticFlags } from "../../compat/released/program.ts";
 import { Release } from "../../compat/released/release.ts";
 import { changesIn, changesSince } from "../../compat/released/replay.ts";
 import { type CommandLine, responseOfCommand } from "../../compat/released/sessions.ts";
 import { startTodaysMember } from "../../compat/released/todays-member.ts";
+import { ABSENT_PEERS, DOWNTIME_MS, HOUR_MS } from "../../compat/released/version3.ts";
 import { runCommand } from "../../support/command.ts";
 import { sized } from "../../support/depth.ts";
 
 // Data that a release has stored must open completely and produce the same responses.
 
+/** Sets the clock to the end of a recording, because TTLs count the time since then. */
+function setClock({ timeMs }: Release, laterMs = 0): void {
+  if (timeMs === undefined || vi.isFakeTimers()) return;
+  vi.useFakeTimers({ toFake: ["Date"], now: timeMs + laterMs, shouldAdvanceTime: true });
+  onTestFinished(() => void vi.useRealTimers());
+}
+
 /** Returns a function that unpacks a recorded data directory. */
-const unpack = (release: Release, name: string) => (directory: string) => release.unpack(`data/${name}`, directory);
+const unpack = (release: Release, name: string) => (directory: string) => {
+  setClock(release);
+  release.unpack(`data/${name}`, directory);
+};
 
 const restore = (release: Release, name: string, flags: readonly string[]) => async (directory: string) => {
+  setClock(release);
   const target = ["--name=n1", `--data-dir=${directory}`, "--revision-bump=0"];
   const result = await runCommand(["snapshot", "restore", release.path("backups", name), ...target, ...flags]);
   expect(result).toMatchObject({ status: 0, err: "" });
@@ -46,7 +63,7 @@ test.each(releases.flatMap((release) => statesOf(release).map((state) => ({ rele
     expect(await changes(release, member.url, state)).toEqual([]);
     // Only an explicit request raises the machine version, and the data then responds as before.
     const status = async (): Promise<unknown> => (await sendHttp(member.url, get("/admin/v1/status"))).body;
-    expect(await status()).toMatchObject({ machineVersion: expect.toBeOneOf([1, 2]) });
+    expect(await status()).toMatchObject({ machineVersion: release.machineVersion });
     expect(await runCommand(["raise-version", "--yes"], { endpoints: member.url })).toMatchObject({ status: 0 });
     expect(await status()).toMatchObject({ machineVersion: MACHINE_VERSION_MAX });
     expect(await changes(release, member.url, state)).toEqual([]);
@@ -77,6 +94,9 @@ test.each(releases.filter((release) => release.has("backups/continued")))(
     await using member = await startTodaysMember(restore(release, "continued", []));
     await using store = await connect({ endpoints: [member.url], timeoutMs: 60_000 });
     expect(await store.readText(CONTINUED_KEY)).toBe("after the restore");
+    // The ancestry names both earlier clusters, so that their clients follow the restore.
+    const { retiredIds } = (await sendHttp(member.url, get("/api/v1/status"))).body as { retiredIds: string[] };
+    expect(retiredIds).toEqual(expect.arrayContaining(readdirSync(release.path("backups/continued"))));
   },
 );
 
@@ -130,5 +150,46 @@ test.each(releases.filter((release) => release.has("data/joined.json")))(
     expect(body).toMatchObject(release.json("data/joined.json") as object);
     const run = async ({ argv }: CommandLine) => responseOfCommand(await runCommand(argv, { endpoints: member.url }));
     expect(await changesIn(release.exchanges<CommandLine, object>("data/joined.jsonl"), run)).toEqual([]);
+  },
+);
+
+describe.each(releases.filter(({ machineVersion }) => machineVersion >= 3))(
+  "machine version 3 in $version",
+  (release) => {
+    test.each<{ name: string; fill: (directory: string) => unknown }>([
+      { name: "a data directory", fill: unpack(release, "version3") },
+      { name: "a backup", fill: restore(release, "version3.snap.zst", []) },
+    ])("the TTLs and delays in $name count the downtime, and its leases pause", async ({ fill }) => {
+      setClock(release, DOWNTIME_MS);
+      await using member = await startTodaysMember(fill);
+      await using store = await connect({ endpoints: [member.url], timeoutMs: 60_000 });
+      for (const folder of ["checkpoint", "log"]) {
+        const rows = await store.list({ prefix: `${folder}/` }, { consistency: "strong" });
+        expect(rows.map(({ key }) => key)).toEqual([`${folder}/day`, `${folder}/leased`]);
+        expect(rows[0]!.ttlMs! / HOUR_MS).toBeCloseTo(24 - DOWNTIME_MS / HOUR_MS, 0);
+        const idsOf = async (state: "waiting" | "delayed" | "running") =>
+          (await store.queue(`${folder}-jobs/`).jobs(state)).jobs.map(({ id }) => id);
+        expect([await idsOf("waiting"), await idsOf("delayed"), await idsOf("running")]).toEqual([
+          ["hour"],
+          ["day"],
+          ["claimed"],
+        ]);
+      }
+    });
+
+    test("a voter keeps its learners, and follows the retention that a stopped one has published", async () => {
+      const fill = (directory: string): void => {
+        unpack(release, "version3")(directory);
+        const segments = readdirSync(join(directory, "log")).filter((name) => name.endsWith(".wal"));
+        const headers = segments.map((name) => decodeSegmentHeader(readFileSync(join(directory, "log", name)), name));
+        expect(headers).toContainEqual(expect.objectContaining({ format: 3 }));
+      };
+      // Without that learner's setting, this member would compact after an hour.
+      await using member = await startTodaysMember(fill, await staticFlags());
+      const { members, health } = (await sendHttp(member.url, get("/admin/v1/status"))).body as MemberStatus;
+      const learners = members.filter(({ learner }) => learner).flatMap(({ peerUrls }) => peerUrls);
+      expect(learners.sort()).toEqual([ABSENT_PEERS.stopped, ABSENT_PEERS.pending]);
+      expect(health?.members).toContainEqual(expect.objectContaining({ name: "n1", autoCompaction: false }));
+    });
   },
 );

@@ -12,7 +12,7 @@ import { unplanned } from "../../compat/released/breaks.ts";
 import { ROOT } from "../../compat/released/checkout.ts";
 import { get, post } from "../../compat/released/http-requests.ts";
 import { HubClient, type HubRequest, type RunCommand } from "../../compat/released/hub-client.ts";
-import { AGENT, ANN, type HubSecrets, nextTurn, SCHEDULED_MS } from "../../compat/released/hub-data.ts";
+import { AGENT, ANN, type HubSecrets, IDA, nextTurn, SCHEDULED_MS, USAGE } from "../../compat/released/hub-data.ts";
 import { startHubProgram } from "../../compat/released/hub-program.ts";
 import { HubService } from "../../compat/released/hub-service.ts";
 import { flagDefaults, httpNames, metricNames, protoNames } from "../../compat/released/interfaces.ts";
@@ -28,24 +28,45 @@ import { temporaryFolder } from "../../support/folder.ts";
 const run: RunCommand = (argv, env) =>
   runCommand(argv, { env, program: { groups: [HUB_COMMANDS], adviceFor: hubAdviceFor } });
 
+/**
+ * Hubs before 0.7.0 revealed the text of a replaced message in its event, and the results of tools to a person's token.
+ * Other requests show that both are still stored.
+ */
+const isWithheld = (change: string): boolean =>
+  [
+    /\/events\?after=0.*\.message\.data\.(role|text) is undefined, was "(assistant|To Oslo\.)"$/,
+    /\/messages\?conversation=ai".*\.items\.(length is 0, was [12]$|[01] is undefined, was .*"role":"tool")/,
+  ].some((each) => each.test(change));
+
 const temporaryPath = (): string => join(temporaryFolder(), "hub");
 
 const missing = (then: readonly string[], now: readonly string[]): readonly string[] =>
   then.filter((name) => !now.includes(name));
 
-/** Takes the steps in docs/hub/backups.md: with the command if the backup has a manifest, and else by hand. */
-async function restore(release: Release, archive: string, dataDir: string): Promise<void> {
+/** Takes the steps in docs/hub/backups.md: with the command if the backup has a manifest or is continuous, and else by hand. */
+async function restore(
+  release: Release,
+  archive: string,
+  dataDir: string,
+  erasures = "--allow-lost-erasures",
+): Promise<void> {
   const backup = temporaryPath();
   release.unpack(`hub/${archive}`, backup);
-  if (existsSync(join(backup, "manifest.jsonl.zst"))) {
+  if (["manifest.jsonl.zst", "_continuous"].some((name) => existsSync(join(backup, name)))) {
     const flags = [`--data-dir=${dataDir}`, `--encryption-key-file=${release.path("hub/encryption.key")}`];
-    expect(await run(["hub", "restore", backup, ...flags, "--allow-lost-erasures"], {})).toMatchObject({ status: 0 });
+    expect(await run(["hub", "restore", backup, ...flags, erasures], {})).toMatchObject({ status: 0 });
   } else {
     const argv = ["snapshot", "restore", join(backup, "store.zst"), `--data-dir=${dataDir}/store`];
     expect(await runCommand(argv)).toMatchObject({ status: 0 });
     cpSync(join(backup, "history"), join(dataDir, "history"), { recursive: true });
   }
   cpSync(release.path("hub/encryption.key"), join(dataDir, "encryption.key"));
+}
+
+/** Sets the clock to the end of a recording, so that nothing in it has expired. */
+function setClock({ timeMs }: HubSecrets): void {
+  vi.useFakeTimers({ toFake: ["Date"], now: timeMs, shouldAdvanceTime: true });
+  onTestFinished(() => void vi.useRealTimers());
 }
 
 /** Starts a hub in this process, where the test controls the clock. */
@@ -107,17 +128,35 @@ async function expectEarlierVersionChosen(client: HubClient): Promise<void> {
   });
 }
 
+/** The last round's switch, parts and usage are in the journal, or else in Parquet files. */
+async function expectAgentData(client: HubClient, rounds: number): Promise<void> {
+  const bodyOf = async (request: HubRequest) => ((await client.ask(request)) as HttpResponse).body;
+  const parts = ["tool-weather", "reasoning", "source-url", "data-forecast", "text"].map((type) => ({ type }));
+  expect(await bodyOf(get(`${IDA}/messages?conversation=agent-${rounds}`))).toMatchObject({ items: [{ parts }, {}] });
+  await client.ask(post(`${IDA}/conversations/switch-${rounds}/choose`, { message: `second-${rounds}` }));
+  expect(await bodyOf(get(`${IDA}/messages?conversation=switch-${rounds}`))).toMatchObject({
+    items: [{ text: "second" }],
+  });
+  const usage = { outcome: "done", inputTokens: 120, outputTokens: 7 };
+  expect(await bodyOf(USAGE)).toMatchObject({ rows: Array.from({ length: rounds }, () => usage) });
+}
+
 describe.each(Release.all().filter((each) => each.has("hub")))("the hub of $version", (release) => {
-  test.each([
-    { name: "a stopped hub", archive: "stopped", state: "stopped", waiting: ["Waiting 1"] },
-    { name: "a killed hub", archive: "killed", state: "killed", waiting: ["Waiting 1", "Waiting 2"] },
-    { name: "a backup", archive: "backup", state: "killed", waiting: ["Waiting 1", "Waiting 2"] },
-  ])("the data of $name opens whole, and its waiting work is done", async ({ archive, state, waiting }) => {
-    const { root, agent, timeMs } = release.json("hub/secrets.json") as HubSecrets;
-    vi.useFakeTimers({ toFake: ["Date"], now: timeMs, shouldAdvanceTime: true });
-    onTestFinished(() => void vi.useRealTimers());
+  const secrets = release.json("hub/secrets.json") as HubSecrets;
+  const { root, agent, timeMs } = secrets;
+
+  test.each(
+    [
+      { name: "a stopped hub", archive: "stopped", state: "stopped", waiting: ["Waiting 1"] },
+      { name: "a killed hub", archive: "killed", state: "killed", waiting: ["Waiting 1", "Waiting 2"] },
+      { name: "a backup", archive: "backup", state: "killed", waiting: ["Waiting 1", "Waiting 2"] },
+      { name: "a continuous backup", archive: "continuous", state: "killed", waiting: ["Waiting 1", "Waiting 2"] },
+    ].filter(({ archive }) => release.has(`hub/${archive}.tar.gz`)),
+  )("the data of $name opens whole, and its waiting work is done", async ({ archive, state, waiting }) => {
+    setClock(secrets);
+    const isBackup = archive !== state;
     const dataDir = temporaryPath();
-    if (archive === "backup") await restore(release, archive, dataDir);
+    if (isBackup) await restore(release, archive, dataDir);
     else release.unpack(`hub/${archive}`, dataDir);
 
     await using service = await HubService.open();
@@ -125,14 +164,14 @@ describe.each(Release.all().filter((each) => each.has("hub")))("the hub of $vers
     await using hub = await openHub(release, dataDir);
     using client = new HubClient({ ...hub, root }, Release.last(), run);
     let exchanges = release.exchanges<HubRequest, unknown>(`hub/${state}.jsonl`);
-    if (archive === "backup" && agent !== undefined) {
+    if (isBackup && agent !== undefined) {
       // A restore ends all sessions, so the agent signs in again with the stored password.
       const { token } = (await sendHttp(hub.url, post("/v1/sign-in", AGENT))).body as { token: string };
       exchanges = JSON.parse(JSON.stringify(exchanges).replaceAll(agent, token)) as typeof exchanges;
     }
     expect(exchanges.length).toBeGreaterThan(20);
     const changes = await changesIn(exchanges, (request) => client.ask(request)).finally(respond);
-    expect(unplanned(changes)).toEqual([]);
+    expect(changes.filter((change) => release.isAtLeast("0.7.0") || !isWithheld(change))).toEqual([]);
 
     // The service accepts only requests that are signed with the stored secrets.
     const received = (path: string): number =>
@@ -144,8 +183,29 @@ describe.each(Release.all().filter((each) => each.has("hub")))("the hub of $vers
     const added = await client.ask(post("/v1/people/sms:1555/messages", { text: "New" }));
     expect(((added as HttpResponse).body as { changed: number }).changed).toBeGreaterThan(2 ** 32);
     if (release.isAtLeast("0.6.0")) await expectEarlierVersionChosen(client);
+    if (release.isAtLeast("0.7.0")) await expectAgentData(client, waiting.length);
     if (release.isAtLeast("0.3.0")) await expectHeldWorkDone(client, waiting.length, timeMs);
   });
+
+  if (release.has("hub/later-history.tar.gz"))
+    test("a restore repeats the erasures, deletions, opt-outs and cancellations since the backup", async () => {
+      setClock(secrets);
+      const [dataDir, later] = [temporaryPath(), temporaryPath()];
+      release.unpack("hub/later-history", later);
+      await restore(release, "backup", dataDir, `--current-history=${later}`);
+      await using _service = await HubService.open();
+      await using hub = await openHub(release, dataDir);
+      using client = new HubClient({ ...hub, root }, Release.last(), run);
+      for (const [path, response] of [
+        [`${ANN}/messages/edited-1`, { status: 200 }],
+        [`${ANN}/messages/edited-2`, { status: 404 }],
+        ["/v1/people/dan", { status: 404 }],
+        ["/v1/people/sandbox:buyer", { body: { optedOut: true } }],
+        ["/v1/campaigns/sale-2", { body: { state: "cancelled", counts: { accepted: 0, sent: 1 } } }],
+        ["/v1/tenants/acme", { body: { state: "erased", people: 0 } }],
+      ] as const)
+        await expect.poll(() => client.ask(get(path)), { message: path }).toMatchObject(response);
+    });
 
   if (release.has("hub/cluster-backup.tar.gz"))
     test("the backup of a history on a cluster is restored whole", async () => {

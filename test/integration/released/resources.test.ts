@@ -101,10 +101,8 @@ test(`every field, chart value, command and flag of ${last.version} still exists
   expect(missing(names.commands, commands)).toEqual([]);
 });
 
-test(`a member's configuration file for ${last.version} names its upgrade step, and is accepted after it`, async () => {
-  const check = ["config", "check", last.path("node.yaml")];
-  expect(await runCommand(check)).toMatchObject({ status: 78, err: expect.stringContaining("--allow-plain-peers") });
-  expect(await runCommand([...check, "--allow-plain-peers"])).toMatchObject({ status: 0, err: "" });
+test(`a member's configuration file for ${last.version} is accepted`, async () => {
+  expect(await runCommand(["config", "check", last.path("node.yaml")])).toMatchObject({ status: 0, err: "" });
 });
 
 describe.each(Release.all())("resources stored by $version", (release) => {
