@@ -7,11 +7,8 @@ const clients = new WeakMap<Socket, Client>();
 
 /** Returns the same object for all requests of a connection, so that connections are scheduled fairly. */
 export function clientOf(socket: Socket): Client {
-  const accepted = acceptedSocket(socket);
-  let client = clients.get(accepted);
-  if (client === undefined) {
-    client = { sentBytes: () => outputOf(accepted).takenBytes, disconnect: () => accepted.destroy() };
-    clients.set(accepted, client);
-  }
-  return client;
+  return clients.getOrInsertComputed(acceptedSocket(socket), (accepted) => ({
+    sentBytes: () => outputOf(accepted).takenBytes,
+    disconnect: () => accepted.destroy(),
+  }));
 }

@@ -13,13 +13,10 @@ const stateBySocket = new WeakMap<Socket, ConnectionState>();
 
 /** A connection that did not come through a port also gets a state, but counts towards no limit. */
 export function connectionStateOf(socket: Socket): ConnectionState {
-  const accepted = acceptedSocket(socket);
-  let state = stateBySocket.get(accepted);
-  if (state === undefined) {
-    state = { hasSentRequest: false, isVerified: false };
-    stateBySocket.set(accepted, state);
-  }
-  return state;
+  return stateBySocket.getOrInsertComputed(acceptedSocket(socket), () => ({
+    hasSentRequest: false,
+    isVerified: false,
+  }));
 }
 
 /** The open connections of one port, oldest first. */

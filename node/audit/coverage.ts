@@ -30,8 +30,7 @@ export class Coverage {
   }
 
   add(line: AuditLine): void {
-    const runs = this.#runs.get(line.chain) ?? [];
-    this.#runs.set(line.chain, runs);
+    const runs = this.#runs.getOrInsert(line.chain, []);
     const run = runs.at(-1);
     const previous = run?.last.seq === line.seq - 1 ? run.last : undefined;
     if (previous !== undefined && isOwn(line, "start")) this.#checkStop(previous, line);

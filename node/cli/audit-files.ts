@@ -37,8 +37,10 @@ export async function* linesOfFiles(
   /** Container runtimes keep the files of each container in one directory. */
   const readers = new Map<string, CopyReader>();
   for (const input of inputs.length === 1 || inputs.some(({ isPipe }) => isPipe) ? inputs : await oldestFirst(inputs)) {
-    const reader = readers.get(dirname(input.name)) ?? new CopyReader((message) => warnings.missing(message));
-    readers.set(dirname(input.name), reader);
+    const reader = readers.getOrInsertComputed(
+      dirname(input.name),
+      () => new CopyReader((message) => warnings.missing(message)),
+    );
     for await (const found of read(input, reader)) {
       withoutLines.delete(input.given);
       yield found;

@@ -20,7 +20,7 @@ export function parseInitialCluster(text: string): readonly InitialMember[] {
     }
     if (seen.has(peerUrl)) throw invalidConfiguration(`--initial-cluster contains ${peerUrl} twice`);
     seen.add(peerUrl);
-    byName.set(name, [...(byName.get(name) ?? []), peerUrl]);
+    byName.getOrInsert(name, []).push(peerUrl);
   }
   return [...byName].map(([name, peerUrls]) => ({ name, peerUrls }));
 }

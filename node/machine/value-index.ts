@@ -101,8 +101,7 @@ export class ValueIndex {
     if (tree.removedPages.length > 0) tree.forgetRemovedPages(tree.epoch);
     this.#bytes -= length + ENTRY_OVERHEAD_BYTES;
     if (this.#pins.count === 0) this.#entries.free(slot);
-    else if (this.#removed.has(tree.epoch)) this.#removed.get(tree.epoch)?.push(slot);
-    else this.#removed.set(tree.epoch, [slot]);
+    else this.#removed.getOrInsert(tree.epoch, []).push(slot);
     this.#freeRemoved();
   }
 

@@ -317,8 +317,7 @@ function timePeers(registers: Registry[], node: NodeHandle, peers: () => readonl
   );
   return listen(CHANNELS.peer, node, ({ memberId, durationMs }) => {
     if (!roundTrips.has(memberId)) forgetFormerPeers(roundTrips, peers());
-    const known = roundTrips.get(memberId) ?? new Tally(NETWORK_BUCKETS);
-    roundTrips.set(memberId, known);
+    const known = roundTrips.getOrInsertComputed(memberId, () => new Tally(NETWORK_BUCKETS));
     known.add(durationMs);
   });
 }

@@ -63,11 +63,7 @@ export function addGrpcMetrics(
   traffic: () => readonly GrpcTraffic[],
 ): void {
   const known = new WeakMap<GrpcTraffic, MethodLabels>();
-  const labelsOf = (method: GrpcTraffic): MethodLabels => {
-    const labels = known.get(method) ?? methodLabels(method);
-    known.set(method, labels);
-    return labels;
-  };
+  const labelsOf = (method: GrpcTraffic): MethodLabels => known.getOrInsertComputed(method, methodLabels);
   const counter = (name: string, help: string, value: (method: GrpcTraffic) => number): void =>
     addSeries(registers, { name, help, type: "counter", labelNames: LABEL_NAMES }, () =>
       traffic().map((method) => ({ sharedLabels: labelsOf(method).method, value: value(method) })),

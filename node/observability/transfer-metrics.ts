@@ -59,8 +59,12 @@ export function addTransferMetrics(
     if (step === "taken") return;
     const all = step === "sending" || step === "sent" ? sent : received;
     if (!all.has(memberId)) forgetFormerPeers(all, peers());
-    const transfers = all.get(memberId) ?? { began: undefined, done: 0, failed: 0, durations: new Tally(BUCKETS) };
-    all.set(memberId, transfers);
+    const transfers = all.getOrInsertComputed(memberId, () => ({
+      began: undefined,
+      done: 0,
+      failed: 0,
+      durations: new Tally(BUCKETS),
+    }));
     if (step === "sending" || step === "receiving") {
       transfers.began = performance.now();
       return;

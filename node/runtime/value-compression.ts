@@ -69,11 +69,7 @@ export class ValueCompression {
   /** Like `plain`, for a watch batch. Watches that share a batch have the same `valueBytesMax`. */
   plainBatch(batch: WatchBatch, valueBytesMax = Infinity): WatchBatch | Promise<WatchBatch> {
     if (batch.events.every(({ event, previous }) => !event.row.compressed && !previous?.compressed)) return batch;
-    const known = this.#plainBatches.get(batch);
-    if (known !== undefined) return known;
-    const plain = this.#plainBatch(batch, valueBytesMax);
-    this.#plainBatches.set(batch, plain);
-    return plain;
+    return this.#plainBatches.getOrInsertComputed(batch, () => this.#plainBatch(batch, valueBytesMax));
   }
 
   async #pack(operation: Operation, over: number): Promise<Operation> {

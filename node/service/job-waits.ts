@@ -36,8 +36,7 @@ export class JobWaits {
     const accesses = [{ type: "read", range: folderRange(prefix + STATE) }] as const;
     await this.#authorizer.authorize(principal, accesses);
     if (signal.aborted) return;
-    const line = this.#lines.get(prefix) ?? new Line(this.#node, prefix, revision);
-    this.#lines.set(prefix, line);
+    const line = this.#lines.getOrInsertComputed(prefix, () => new Line(this.#node, prefix, revision));
     const { promise, resolve, reject } = Promise.withResolvers<undefined>();
     const wake: Wake = (error) => {
       if (line.leave(wake)) this.#lines.delete(prefix);

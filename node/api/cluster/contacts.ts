@@ -31,8 +31,7 @@ export class Contacts {
     if (this.#commits.length > COMMITS_MAX) this.#commits.shift();
     for (const id of this.#contacts.keys()) if (!members.some((each) => each.id === id)) this.#contacts.delete(id);
     return members.flatMap(({ id, answers }) => {
-      const contact = this.#contacts.get(id) ?? { hasResponded: false, silentSinceMs: nowMs };
-      this.#contacts.set(id, contact);
+      const contact = this.#contacts.getOrInsert(id, { hasResponded: false, silentSinceMs: nowMs });
       if (answers === (contact.silentSinceMs === undefined)) return [];
       const { hasResponded, lastPing: { atMs: pingedAtMs = nowMs } = {} } = contact;
       const atMs = !answers && nowMs - pingedAtMs > HUNG_MS ? pingedAtMs : nowMs;

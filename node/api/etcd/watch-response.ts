@@ -66,11 +66,7 @@ const messages = new WeakMap<WatchBatch, readonly EventMessage[]>();
 const encoded = new WeakMap<WatchBatch, Buffer>();
 
 function eventMessages(batch: WatchBatch): readonly EventMessage[] {
-  const known = messages.get(batch);
-  if (known !== undefined) return known;
-  const made = batch.events.map(eventMessage);
-  messages.set(batch, made);
-  return made;
+  return messages.getOrInsertComputed(batch, ({ events }) => events.map(eventMessage));
 }
 
 /** Encodes the event fields of a response. */

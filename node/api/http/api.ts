@@ -204,9 +204,7 @@ export class HttpApi {
       start();
       return;
     }
-    const pipeline = this.#pipelines.get(socket) ?? new Pipeline(socket);
-    this.#pipelines.set(socket, pipeline);
-    pipeline.add(start);
+    this.#pipelines.getOrInsertComputed(socket, () => new Pipeline(socket)).add(start);
   }
 
   /**

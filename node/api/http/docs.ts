@@ -88,9 +88,7 @@ function headersOf(contentType: string): Readonly<Record<string, string>> {
 }
 
 function read(name: FileName): Buffer {
-  const known = loaded.get(name) ?? (name === "start.js" ? Buffer.from(START) : readPackaged(name));
-  loaded.set(name, known);
-  return known;
+  return loaded.getOrInsertComputed(name, () => (name === "start.js" ? Buffer.from(START) : readPackaged(name)));
 }
 
 function readPackaged(name: FileName): Buffer {

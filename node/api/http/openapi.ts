@@ -156,11 +156,7 @@ function problemResponses(
     ...(needsCredentials ? PROBLEMS_OF_CREDENTIALS : []),
     ...problems,
   ]);
-  const byStatus = new Map<number, ErrorCode[]>();
-  for (const code of codes) {
-    const { http } = ERROR_TABLE[code];
-    byStatus.set(http, [...(byStatus.get(http) ?? []), code]);
-  }
+  const byStatus = Map.groupBy(codes, (code) => ERROR_TABLE[code].http);
   return Object.fromEntries(
     [...byStatus].map(([status, some]) => [String(status), components.problem(status, some.sort())]),
   );

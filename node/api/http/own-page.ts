@@ -110,9 +110,7 @@ const infoBySocket = new WeakMap<Socket, ConnectionInfo>();
 
 /** Cached, because these do not change once a connection has sent a request. */
 function infoOf(socket: Socket): ConnectionInfo {
-  let info = infoBySocket.get(socket);
-  if (info === undefined) infoBySocket.set(socket, (info = connectionInfo(socket)));
-  return info;
+  return infoBySocket.getOrInsertComputed(socket, connectionInfo);
 }
 
 function isForThisMachine(request: HttpRequest): boolean {

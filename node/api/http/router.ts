@@ -26,10 +26,13 @@ export class Router {
     const byPath = new Map<string, PathRoutes>();
     for (const group of groups) {
       for (const endpoint of group.endpoints) {
-        const routes = byPath.get(endpoint.path) ?? { pattern: patternOf(endpoint), group, endpoints: new Map() };
+        const routes = byPath.getOrInsertComputed(endpoint.path, () => ({
+          pattern: patternOf(endpoint),
+          group,
+          endpoints: new Map(),
+        }));
         routes.endpoints.set(endpoint.method, endpoint);
         if (endpoint.method === "GET") routes.endpoints.set("HEAD", endpoint);
-        byPath.set(endpoint.path, routes);
       }
     }
     this.#paths = [...byPath.values()];
@@ -105,9 +108,7 @@ function patternOf({ path, parameters }: Endpoint): RegExp {
   const pattern = path
     .split(/\{(\w+)\}/)
     .map((part, at) =>
-      at % 2 === 0
-        ? part.replace(/[.*+?^$()[\]|\\]/g, "\\$&")
-        : `(?<${part}>${parameters[part]?.slashes === true ? ".*" : "[^/]*"})`,
+      at % 2 === 0 ? RegExp.escape(part) : `(?<${part}>${parameters[part]?.slashes === true ? ".*" : "[^/]*"})`,
     )
     .join("");
   return new RegExp(`^${pattern}$`, "s");

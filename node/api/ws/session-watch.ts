@@ -94,9 +94,5 @@ const encoded = new WeakMap<WatchBatch, WireWriter>();
 
 /** Cached, because many watches get the same changes. */
 function encodedOnce(batch: WatchBatch): WireWriter {
-  const known = encoded.get(batch);
-  if (known !== undefined) return known;
-  const changes = encodeChanges(batch.events.map(wireChange));
-  encoded.set(batch, changes);
-  return changes;
+  return encoded.getOrInsertComputed(batch, ({ events }) => encodeChanges(events.map(wireChange)));
 }

@@ -216,7 +216,7 @@ export class AccessTable {
     this.#objects[object.kind].set(object.name, object);
     this.#bytes += sizeOf(object);
     const tenant = tenantOfObject(object);
-    if (tenant !== undefined) this.#byTenant.set(tenant, (this.#byTenant.get(tenant) ?? new Set<Stored>()).add(object));
+    if (tenant !== undefined) this.#byTenant.getOrInsertComputed(tenant, () => new Set()).add(object);
     if (object.kind === "role") this.#rolePermissions.set(object.name, permissionsOfRole(object));
     if (object.kind === "user") for (const subject of object.subjects) this.#usersBySubject.set(subject, object.name);
     if (object.kind === "token") this.#tokens.set(object.user, [...this.tokensOf(object.user), object]);

@@ -10,12 +10,7 @@ const STEP = 1024;
 export function* inPageOrder(cursor: LeafCursor, includes: (leaf: Leaf) => boolean): Generator<Leaf | undefined, void> {
   const buckets = new Map<number, Leaf[]>();
   for (let visited = 1; cursor.leaf !== undefined; cursor.advance(), visited += 1) {
-    if (includes(cursor.leaf)) {
-      const number = Math.floor(cursor.leaf.page / STEP);
-      const bucket = buckets.get(number);
-      if (bucket === undefined) buckets.set(number, [cursor.leaf]);
-      else bucket.push(cursor.leaf);
-    }
+    if (includes(cursor.leaf)) buckets.getOrInsert(Math.floor(cursor.leaf.page / STEP), []).push(cursor.leaf);
     if (visited % STEP === 0) yield;
   }
   for (const [, leaves] of [...buckets].sort(([a], [b]) => a - b)) yield* leaves.sort((a, b) => a.page - b.page);

@@ -154,9 +154,7 @@ export class Leases {
   }
 
   attach(id: bigint, keySlot: number): void {
-    let slots = this.#keys.get(id);
-    if (slots === undefined) this.#keys.set(id, (slots = new Set()));
-    slots.add(keySlot);
+    this.#keys.getOrInsertComputed(id, () => new Set()).add(keySlot);
     this.#bounds.get(id)?.attachedSince.add(keySlot);
   }
 

@@ -255,9 +255,7 @@ export class VersionTable {
   }
 
   #addWaypoint(slot: number): void {
-    const waypoints = this.#waypoints.get(this.key(slot));
-    if (waypoints === undefined) this.#waypoints.set(this.key(slot), [slot]);
-    else waypoints.push(slot);
+    this.#waypoints.getOrInsert(this.key(slot), []).push(slot);
   }
 
   #removeWaypoint(slot: number): void {

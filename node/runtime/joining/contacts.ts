@@ -128,8 +128,7 @@ export class Contacts {
     for (const [run, { heardAt }] of this.#unconfirmed) if (heardAt <= now - HEARD_MS) this.#unconfirmed.delete(run);
     for (const url of this.#addresses.keys()) if (!periods.has(url)) this.#addresses.delete(url);
     for (const [url, periodMs] of periods) {
-      const address = this.#addresses.get(url) ?? newAddress();
-      this.#addresses.set(url, address);
+      const address = this.#addresses.getOrInsertComputed(url, newAddress);
       const isQuick = address.failures > 0 && address.failures <= QUICK_RETRIES;
       const waitMs = isQuick ? Math.min(periodMs, QUICK_RETRY_MS) : periodMs;
       if (!address.isCalling && (address.isDue || now >= address.calledAt + waitMs)) this.#meet(url, address, now);

@@ -30,8 +30,7 @@ export class JoiningReport {
     for (const [text, { lastAt, isLogged }] of this.#problems)
       if (now - lastAt > (isLogged ? FORGET_MS : PASSING_MS)) this.#problems.delete(text);
     for (const { text, kind } of problems) {
-      const known = this.#problems.get(text) ?? { since: now, lastAt: now, isLogged: false };
-      this.#problems.set(text, known);
+      const known = this.#problems.getOrInsert(text, { since: now, lastAt: now, isLogged: false });
       known.lastAt = now;
       if (known.isLogged || (kind === "passing" && now - known.since < PASSING_MS)) continue;
       known.isLogged = true;

@@ -19,12 +19,11 @@ export class RangeIndex<T> {
   add(range: KeyRange, item: T): void {
     this.#size += 1;
     const key = latin1(range.key);
-    if (isSingleKey(range)) addTo(this.#keys, key, item);
+    if (isSingleKey(range)) this.#keys.getOrInsertComputed(key, () => new Set()).add(item);
     else if (isPrefix(range)) {
       const prefix = prefixOf(range);
-      const sameLength = this.#prefixes.get(prefix.length) ?? new Map<string, Set<T>>();
-      this.#prefixes.set(prefix.length, sameLength);
-      addTo(sameLength, prefix, item);
+      const sameLength = this.#prefixes.getOrInsertComputed(prefix.length, () => new Map());
+      sameLength.getOrInsertComputed(prefix, () => new Set()).add(item);
     } else this.#others.set(item, range);
   }
 
@@ -61,12 +60,6 @@ function isPrefix({ key, rangeEnd }: KeyRange): boolean {
 }
 
 const prefixOf = ({ key, rangeEnd }: KeyRange): string => (rangeEnd[0] === 0 && key.length === 1 ? "" : latin1(key));
-
-function addTo<T>(sets: Map<string, Set<T>>, key: string, item: T): void {
-  const set = sets.get(key);
-  if (set === undefined) sets.set(key, new Set([item]));
-  else set.add(item);
-}
 
 function deleteFrom<T>(sets: Map<string, Set<T>>, key: string, item: T): void {
   const set = sets.get(key);

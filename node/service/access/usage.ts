@@ -53,9 +53,10 @@ export class RequestRates {
   }
 
   #bucketOf(owner: User | Tenant): TokenBucket {
-    const bucket = this.#buckets.get(owner) ?? new TokenBucket({ perSecond: rateOf(owner), burst: rateOf(owner) });
-    this.#buckets.set(owner, bucket);
-    return bucket;
+    return this.#buckets.getOrInsertComputed(
+      owner,
+      () => new TokenBucket({ perSecond: rateOf(owner), burst: rateOf(owner) }),
+    );
   }
 }
 

@@ -16,7 +16,7 @@ export class Pacer {
   /** Resolves when it is the caller's turn. The step lasts until the caller awaits I/O or asks again. */
   turn(client: object): Promise<void> {
     return new Promise((resolve) => {
-      this.#queues.set(client, (this.#queues.get(client) ?? new Set<() => void>()).add(resolve));
+      this.#queues.getOrInsertComputed(client, () => new Set()).add(resolve);
       if (this.#isRunning) return;
       this.#isRunning = true;
       nextIteration(() => this.#schedule());

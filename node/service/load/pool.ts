@@ -58,8 +58,8 @@ export class Pool<R extends Reservation = Reservation> {
     this.#dequeue(reservation)?.resolve();
     this.#set(reservation, 0);
     return new Promise((resolve) => {
-      const queue = this.#queues.get(reservation.client) ?? new Map<R, Waiter>();
-      this.#queues.set(reservation.client, queue.set(reservation, { reservation, bytes, resolve }));
+      const queue = this.#queues.getOrInsertComputed(reservation.client, () => new Map());
+      queue.set(reservation, { reservation, bytes, resolve });
       this.#admit();
     });
   }

@@ -362,9 +362,7 @@ export class TcpTransport implements Transport {
   }
 
   #link(member: MemberId): Link {
-    const link = this.#links.get(member) ?? { incoming: undefined, outgoing: undefined };
-    this.#links.set(member, link);
-    return link;
+    return this.#links.getOrInsert(member, { incoming: undefined, outgoing: undefined });
   }
 
   /** Reports once per event loop iteration, and never synchronously from `send`. */
