@@ -17,7 +17,7 @@ export class UnreadBudget {
 /**
  * Counts the bytes that a watcher has not confirmed yet. The kernel accepts megabytes for each connection, so thousands
  * of lagging watchers would exhaust its TCP memory, which all connections of the machine share. A client responds to a
- * ping when it has read everything before it, so the response serves as the confirmation (adr/0055).
+ * ping when it has read everything before it, so the response serves as the confirmation (adr/0020).
  */
 export class UnreadOutput {
   readonly #budget: UnreadBudget;

@@ -1,4 +1,7 @@
-/** The format of an audit line, and the hash chain that links it to the previous line. */
+/**
+ * The format of an audit line, and the hash chain that links it to the previous line. The chain is not keyed, because
+ * anyone who can change a member's files could also read its key.
+ */
 import { isUtf8 } from "node:buffer";
 import { hash, randomBytes } from "node:crypto";
 

@@ -16,7 +16,7 @@ const SEARCHABLE_BY_OTHERS = 0o011;
 /** In a sticky folder such as /tmp, only the owner of an entry can replace it. */
 const STICKY = 0o1000;
 const PARENT_CHECK_MS = 250;
-/** A young generation of V8's default size, 64 MiB, is no faster and takes about 100 MB more memory: see adr/0005. */
+/** A young generation of V8's default size, 64 MiB, is no faster and takes about 100 MB more memory. */
 const YOUNG_GENERATION_BYTES = 16 << 20;
 const YOUNG_GENERATION_CHECK_MS = 100;
 /** The time to try each address of a host name except the last. Three attempts fit in the shortest connect timeout. */
@@ -55,7 +55,7 @@ async function run() {
   process.exitCode = await main(process.argv.slice(2), process.env);
 }
 
-/** Enables Node.js's compile cache and returns its folder, unless another user could write code there: see adr/0072. */
+/** Enables Node.js's compile cache and returns its folder, unless another user could write code there (adr/0070). */
 function enableCache() {
   const { env } = process;
   if (env.NODE_DISABLE_COMPILE_CACHE !== undefined) return undefined;

@@ -76,6 +76,7 @@ export function startMember(
   const child = spawn(process.execPath, [launcher, ...memberArguments(member, all)], {
     stdio: ["ignore", log, log, "ipc"],
     env: {
+      // glibc would otherwise keep freed memory in eight arenas for each core.
       MALLOC_ARENA_MAX: "2",
       ...defaults,
       ...process.env,

@@ -45,7 +45,7 @@ export function collectUnderPressure(memoryBytes: number, heap: Heap = v8Heap())
 }
 
 /**
- * Gives buffers and objects one limit, so that fewer full collections are needed for large requests (adr/0017). V8 takes
+ * Gives buffers and objects one limit, so that fewer full collections are needed for large requests. V8 takes
  * the buffers' share as a factor of their size. They hold the store's data, so the factor must shrink as they grow.
  */
 export function allowBufferGrowth(): Disposable {

@@ -75,7 +75,7 @@ export interface Card {
   readonly ageMs?: number | undefined;
   /** For at least this long, its cluster has served. */
   readonly servingMs?: number | undefined;
-  /** Another cluster that could be the right one. New replicas wait while there is one. */
+  /** A competing cluster. New replicas join neither until only one remains. */
   readonly rival?: string | undefined;
   /** The older cluster for which its own is stopping. */
   readonly supersededBy?: string | undefined;

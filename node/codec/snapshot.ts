@@ -20,7 +20,7 @@ import { fingerprint, type PageFingerprint, PageSum } from "./page-hash.ts";
  * chunk boundaries are independent of records.
  *
  * The parts of a long page are joined into one record, which every release reads, and the decoder splits it again. A
- * page that is too long for older releases stays in parts, with a record for each (adr/0041).
+ * page that is too long for older releases stays in parts, with a record for each.
  */
 export const SNAPSHOT_VERSION = 1;
 

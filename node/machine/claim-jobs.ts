@@ -1,4 +1,4 @@
-/** The command with which a worker completes its jobs and claims the next ones (adr/0094). */
+/** The command with which a worker completes its jobs and claims the next ones (adr/0076). */
 import type {
   ChosenJob,
   ClaimJobs,
@@ -27,7 +27,7 @@ type Write = PutOperation | DeleteOperation;
 export type Choice = Omit<JobsClaimed, "rows">;
 
 /**
- * Every write of this command is one that a full store or tenant takes (adr/0076), so it checks no limit. It leaves each
+ * Every write of this command is one that a full store or tenant takes, so it checks no limit. It leaves each
  * other job unclaimed, and the worker takes that job's next step in a txn.
  */
 export function* claimJobs(store: Store, command: ClaimJobs, budget: Budget): Sliced<JobsClaimed> {

@@ -27,7 +27,7 @@ interface DeferredRead {
 
 /**
  * Collects the long ranges of the write that is being applied. The state never depends on their rows, so they are read
- * afterwards, from the state that each one saw, while later writes are applied (ADR 53).
+ * afterwards, from the state that each one saw, while later writes are applied (adr/0040).
  */
 export class DeferredReads implements RangeDeferral {
   #reads: DeferredRead[] = [];

@@ -23,7 +23,10 @@ import { type Configuration, DISMISSAL, type Index, type MemberId, type Message,
 type Of<Type extends Message["type"]> = Extract<Message, { type: Type }>;
 
 const NO_DATA = new Uint8Array(0);
-/** A leader hands over when its disk has kept a majority waiting for this many election timeouts: see adr/0064. */
+/**
+ * A leader hands over when its disk has kept a majority waiting for this many election timeouts. It sends heartbeats
+ * without the disk, so no election would replace it.
+ */
 const STALL_TIMEOUTS = 2;
 
 /** Becomes leader: probes peers from the end of the log and appends a no-op entry (paper, section 8). */
@@ -122,7 +125,8 @@ export function flushLeader(state: CoreState, leadership: Leadership): void {
 
 /** Queues a read: our own (`from` is `NONE`) or that of a follower. */
 export function requestRead(state: CoreState, leadership: Leadership, from: MemberId, context: number): void {
-  // A voter sends its request in this term after its reads began, so it has already confirmed them (adr/0086).
+  // A voter sends its request in this term after its reads began, so it has already confirmed them. If the two are
+  // a majority, no later leader can have been elected before those reads, which is all that a round would prove.
   const isConfirmed = state.isVoter(from) && quorumOf(state.configuration.voters.length) === 2;
   if (isConfirmed && hasCommittedInTerm(state)) {
     state.send(from, { type: "readIndexResponse", term: state.term, context, index: state.log.commit });

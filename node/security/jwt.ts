@@ -1,4 +1,7 @@
-/** Signed JSON Web Tokens (RFC 7519), by the rules of RFC 8725. Why no library does this: adr/0026. */
+/**
+ * Signed JSON Web Tokens (RFC 7519), by the rules of RFC 8725. No library does this, because `Authorizer` is
+ * synchronous: jose verifies only asynchronously, and jsonwebtoken lacks EdDSA.
+ */
 import { isUtf8 } from "node:buffer";
 import { type IssuerRequest, JwtAlgorithm } from "../contract/issuers.ts";
 import { isObject, type JsonObject, type JwtClaims, type JwtViolation, quoted, readClaims } from "./jwt-claims.ts";

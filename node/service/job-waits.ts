@@ -13,7 +13,7 @@ const REMINDER_MS = 1_000;
 /** Ends the wait of one worker. */
 type Wake = (error?: Error) => void;
 
-/** Keeps the idle workers of this member in line, and wakes one of them for each job that becomes ready (adr/0094). */
+/** Keeps the idle workers of this member in line, and wakes one of them for each job that becomes ready (adr/0076). */
 export class JobWaits {
   readonly #node: NodeApi;
   readonly #authorizer: Authorizer;

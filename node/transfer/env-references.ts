@@ -1,4 +1,7 @@
-/** References to other variables in a `.env` file, such as `$HOST` and `${PORT:-80}`. */
+/**
+ * References to other variables in a `.env` file, such as `$HOST` and `${PORT:-80}`. dotenv-expand is not used, because
+ * it runs `$(…)` as a command.
+ */
 
 /** What decoding one value can see and report. */
 export interface Scope {

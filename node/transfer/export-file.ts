@@ -1,4 +1,8 @@
-/** Concord's own export format, which is the same in JSON and YAML (ADR 47). */
+/**
+ * Concord's own export format, which is the same in JSON and YAML. It is a flat map, because nested JSON cannot hold
+ * both `a` and `a/b`. Values are never normalized, or an import would change unedited keys and wake their watchers. A
+ * change that an older release would misread needs a new version of the format.
+ */
 import { toBase64 } from "../../common/base64.ts";
 import {
   decodeBase64,

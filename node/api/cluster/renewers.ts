@@ -35,7 +35,7 @@ export interface RenewersOptions {
   readonly renewerOf: (id: bigint) => Renewer | undefined;
 }
 
-/** Only the member that receives a renewal knows its sender (adr/0030), so all are queried and the newest wins. */
+/** Only the member that receives a renewal knows its sender, so all are queried and the newest wins. */
 export class Renewers {
   readonly #options: RenewersOptions;
   /** The query that covers each lease. A lease is queried at most once per second, however many clients poll. */

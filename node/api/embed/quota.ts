@@ -2,7 +2,9 @@ import { availableMemory } from "../../../common/memory-limit.ts";
 import { type EmbeddedAdvice, sizeText } from "../../contract/health/space.ts";
 import { Quota } from "../../runtime/space/quota.ts";
 
-// The quota of an embedded store. ADR 69 has the measurements and the reasons for these rules.
+// The default quota of an embedded store follows the memory limit, so that a full store rejects writes instead of being
+// killed. Data takes up to 1.3 times its size, and the rest of the process was measured at 60 to 190 MiB. The program's
+// own memory is not measured, because a quota that varies between starts would be unpredictable.
 
 /** The largest default quota. */
 export const DEFAULT_QUOTA_MAX = 1024 ** 3;

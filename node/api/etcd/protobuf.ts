@@ -2,7 +2,7 @@ import protobuf from "protobufjs/minimal.js";
 import type { Field, FieldType, MessageSchema } from "./schema.ts";
 
 // Converts between protobuf and the objects of messages.ts, by following a schema. protobufjs would first generate
-// code for each message type, which made a member's first transaction take as long as a fifth of its start (adr/0079).
+// code for each message type, which made a member's first transaction take as long as a fifth of its start.
 
 type Message = Record<string, unknown>;
 type Scalar = Exclude<FieldType, { kind: "message" }>;

@@ -37,7 +37,7 @@ const EXIT_INTERNAL = 70;
 const STDERR = 2;
 /**
  * The heap growth allowed between full collections, in percent. By default, V8 lets the heap grow up to fourfold on a
- * large machine, which wastes memory on finished requests: see adr/0017.
+ * large machine, which wastes memory on finished requests.
  */
 const HEAP_GROWTH_PERCENT = 100;
 /** Kubernetes limits a termination message to 4096 bytes, and JSON escaping can double the length. */
@@ -118,7 +118,7 @@ async function runUntilSignal(
   // V8 would allocate requests in the old generation once many have survived a collection, and they would die there.
   setFlagsFromString("--no-allocation-site-pretenuring");
   using _buffers = allowBufferGrowth();
-  // At low rates, V8 would leave a request's path unoptimized for minutes (adr/0086).
+  // At low rates, V8 would leave a request's path unoptimized for minutes.
   setFlagsFromString("--invocation-count-for-maglev=50 --minimum-invocations-after-ic-update=50");
   using _collector = collectUnderPressure(availableMemory());
   // Scripts that start etcd wait for this exact message.

@@ -7,7 +7,7 @@ import type { MemberConnection } from "./member-connection.ts";
 const FIRST_REVISION = 1;
 
 /**
- * Keeps a client with its cluster, and moves it on to a cluster that was restored from that one (`adr/0048`). It also
+ * Keeps a client with its cluster, and moves it on to a cluster that was restored from that one. It also
  * records when the cluster has lost entries under the same id (`adr/0077`).
  */
 export class ClusterIdentity {

@@ -43,8 +43,8 @@ interface Check {
 }
 
 /**
- * Moves a client away from a member that hangs or has lost its quorum (adr/0068), or from a connection that has died
- * (adr/0077), while requests still have time. Only probes are sent to several members, so a request that is merely slow
+ * Moves a client away from a member that hangs or has lost its quorum, or from a connection that has died
+ * (adr/0068), while requests still have time. Only probes are sent to several members, so a request that is merely slow
  * is neither interrupted nor repeated.
  */
 export class Failover {

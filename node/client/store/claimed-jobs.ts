@@ -30,7 +30,7 @@ interface Completion extends Pending<boolean> {
 const FOLLOW_AFTER_MS = 50;
 const DECODER = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** Joins the completions and claims of a worker's slots into one request at a time (adr/0094). */
+/** Joins the completions and claims of a worker's slots into one request at a time (adr/0076). */
 export class ClaimedJobs {
   /** The store is too full for attempts after the fifth, so the jobs behind them come first until none is left. */
   skipsRepeats = false;

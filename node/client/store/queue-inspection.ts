@@ -164,7 +164,7 @@ function failureOf(text: string): Failure & Pick<ListedJob, "failedAtMs"> {
 
 /**
  * Finds the queues at or below a prefix that have jobs and that the caller may read, with their counts. It recognizes
- * them by their folders, and searches at most 300 folders: see node/adr/0060.
+ * them by their folders, and searches at most 300 folders.
  */
 export async function findQueues(store: KeyValueStore, prefix = "", options?: ReadMode): Promise<FoundQueues> {
   const mode = optionsOf("findQueues", options, READ_MODE);

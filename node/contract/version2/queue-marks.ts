@@ -8,7 +8,7 @@ export const WORKER_LEASE_MARK = 0x6a6f6273n;
 
 export const hasWorkerMark = (leaseId: bigint): boolean => leaseId >> 32n === WORKER_LEASE_MARK;
 
-/** A job's delay by the wall clock, which the content type of its claim records (adr/0078). */
+/** A job's delay by the wall clock, which the content type of its claim records (adr/0076). */
 export interface Delay {
   /** Its beginning, in Unix milliseconds. */
   readonly sinceMs: number;

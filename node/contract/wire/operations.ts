@@ -1,4 +1,4 @@
-/** Ranges, puts, txns, rows and changes are converted by hand, because tables are slower (adr/0087). */
+/** Ranges, puts, txns, rows and changes are converted by hand, because tables are slower (adr/0051). */
 import type { Compare, KeyValue, Operation, OperationReply, PutOperation, RangeOperation } from "../operations.ts";
 import { COMPARE_RESULTS, COMPARE_TARGETS, SORT_ORDERS, SORT_TARGETS, type Change, type Draft } from "./types.ts";
 import { WireError, type WireReader, type WireWriter } from "./fields.ts";

@@ -1,4 +1,4 @@
-/** Derives the reader and the writer of a record from one table of its names, tags and types (adr/0087). */
+/** Derives the reader and the writer of a record from one table of its names, tags and types (adr/0051). */
 import { invariant } from "../../../common/assert.ts";
 import { WireError, type WireReader, type WireWriter } from "./fields.ts";
 

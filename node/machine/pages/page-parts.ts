@@ -3,7 +3,7 @@ import { type PageBytes, PageReader, PageWriter } from "./page-bytes.ts";
 
 /**
  * A page has the whole history of its keys, so it can be of any length. A long one is handled as consecutive parts,
- * which are cut at any byte (adr/0041). Each part has a page number of its own:
+ * which are cut at any byte. Each part has a page number of its own:
  *
  *     u8 format version │ u53 length of the whole page │ the next bytes of the page
  *

@@ -9,7 +9,7 @@ export type ValueReader<T> = (bytes: Uint8Array, start: number, end: number) => 
 /**
  * Maps a key to its newest version, so that a read of one key need not descend the tree, where nearly every step is a
  * cache miss. An entry also has the addresses of the key and the value, so a read waits for memory only twice: for the
- * entry, and then for everything else at once (adr/0054). An entry is always current, but a key whose bucket is full has
+ * entry, and then for everything else at once. An entry is always current, but a key whose bucket is full has
  * none, so colliding keys cannot slow anything down.
  *
  * The table doubles by splitting one segment of buckets after the other (linear hashing), so it never pauses for long

@@ -130,7 +130,7 @@ export class KeyTable {
     this.#chunk(slot)[(slot & CHUNK_MASK) * SLOT_WORDS + HEAD] = version;
   }
 
-  /** Like `setHead`, but leaves the key's hint to `addHints`, so that a member starts sooner (adr/0056). */
+  /** Like `setHead`, but leaves the key's hint to `addHints`, so that a member starts sooner. */
   setLoadedHead(slot: number, version: number): void {
     this.#chunk(slot)[(slot & CHUNK_MASK) * SLOT_WORDS + HEAD] = version;
     this.#unhinted = Math.max(this.#unhinted, slot);

@@ -34,7 +34,7 @@ export interface Line {
 }
 
 /**
- * Orders the unclaimed jobs of work queues by the last change of their job key or claim (adr/0094). Members sweep at
+ * Orders the unclaimed jobs of work queues by the last change of their job key or claim (adr/0076). Members sweep at
  * different times, so the deletion of a claim counts only until it is compacted. The order thus follows from the
  * replicated state alone, and this cache of it is neither stored nor hashed. Prefixes and IDs are Latin-1.
  */

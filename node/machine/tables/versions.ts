@@ -161,7 +161,7 @@ export class VersionTable {
     return (this.#word(slot, FLAGS) & COMPRESSED) !== 0;
   }
 
-  /** Whether the version had a TTL when it was replaced or deleted. Older pages do not say so (adr/0008). */
+  /** Whether the version had a TTL when it was replaced or deleted. Older pages do not say so (adr/0091). */
   pastTtl(slot: number): "had" | "none" | "unknown" {
     const flags = this.#word(slot, FLAGS);
     return flags & HAD_TTL ? "had" : flags & TTL_UNKNOWN ? "unknown" : "none";

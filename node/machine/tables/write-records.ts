@@ -117,7 +117,7 @@ export interface FrozenRecords {
 }
 
 /**
- * Outcomes of writes with an idempotency key, kept for as long as retries are recognised (`adr/0007`). Records are
+ * Outcomes of writes with an idempotency key, kept for as long as retries are recognised (adr/0010). Records are
  * added and dropped in log order. A segment is dropped once all its records have expired, never earlier.
  */
 export class WriteRecords {

@@ -38,7 +38,7 @@ class Block {
   bytes = BLOCK_RUNS * RUN_BYTES;
 }
 
-/** The origins of the newest revisions, without a gap, in a bounded amount of memory (adr/0030). */
+/** The origins of the newest revisions, without a gap, in a bounded amount of memory. */
 export class Origins {
   readonly #clocks: Clocks;
   readonly #bytesMax: number;

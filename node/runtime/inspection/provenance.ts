@@ -29,7 +29,7 @@ const CAUSE_OF: Partial<Record<Command["type"], Origin["cause"]>> = {
   recordClocks: "ttlExpired",
 };
 
-/** Tracks who made revisions and who renews leases. This is local to a member and not replicated (adr/0030). */
+/** Tracks who made revisions and who renews leases. This is local to a member and not replicated. */
 export class Provenance {
   readonly origins: Origins;
   readonly timeline = new Timeline();

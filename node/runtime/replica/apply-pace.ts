@@ -37,7 +37,7 @@ export class ApplyPace {
       until = now + Math.min(now - this.#pausedAt, CATCH_UP_MS_MAX);
     }
     // Callers that wait for each write move in lockstep, so the disk and the processor would take turns. Responding to
-    // half of them first lets the disk sync their next writes while the others are applied (adr/0054).
+    // half of them first lets the disk sync their next writes while the others are applied.
     const isHalved = queue.length >= HALVED_ENTRIES_MIN && syncMs < queue.length * WRITE_MS && !queue.inEntry;
     let more = queue.run(isHalved ? Math.min(SLICE_UNITS, queue.length >> 1) : SLICE_UNITS);
     for (let slices = 1; queue.inEntry && slices < SLICES_MAX && environment.now() < until; slices += 1)

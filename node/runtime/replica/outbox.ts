@@ -37,7 +37,7 @@ interface Held {
 
 /**
  * Sends a replica's messages. One that no request is waiting for is held back briefly, and merged with the next one to
- * the same member, which saves that member a wake-up, a disk sync and a response (adr/0042). The order never changes.
+ * the same member, which saves that member a wake-up, a disk sync and a response. The order never changes.
  */
 export class Outbox {
   readonly #transport: Sender;

@@ -10,7 +10,7 @@ interface Link<T> {
 /**
  * Requests in flight, by number: a hash table of a fixed size. A `Map` would burden the garbage collector, because V8
  * links every table that a map has outgrown to the next one. Once one of them is in the old generation, requests that
- * are long finished survive every young collection (adr/0017).
+ * are long finished survive every young collection.
  */
 export class Pending<T extends object> {
   readonly #buckets = new Array<Link<T> | undefined>(BUCKETS).fill(undefined);

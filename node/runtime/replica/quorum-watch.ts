@@ -19,7 +19,12 @@ const LED: Situation = { noLeader: undefined, isLost: false };
 
 export type QuorumHost = Pick<ReplicaHost, "logger" | "transport" | "memberId" | "core" | "machine">;
 
-/** Monitors whether there is a leader. Logs its loss, periodic reminders, and the recovery. */
+/**
+ * Monitors whether there is a leader. Logs its loss, periodic reminders, and the recovery.
+ *
+ * An election is not an outage. A follower forgets its leader as soon as the connection closes, and etcd's client never
+ * resumes a watch or a lease after a "no leader" error. Calls are therefore rejected only once the member is cut off.
+ */
 export class QuorumWatch {
   readonly #replica: QuorumHost;
   /** Monotonic ms; undefined while there is a leader. */

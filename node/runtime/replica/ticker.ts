@@ -11,7 +11,7 @@ export interface Tick {
   readonly lateMs: number;
 }
 
-/** A replica's only regular timer. It ticks every `TICK_MS`, except while the replica rests (adr/0085). */
+/** A replica's only regular timer. It ticks every `TICK_MS`, except while the replica rests. */
 export class Ticker {
   readonly #environment: Pick<Environment, "now" | "timer">;
   readonly #listeners = new Set<(tick: Tick) => void>();

@@ -79,7 +79,7 @@ export class Upkeep {
   }
 
   /**
-   * A leader holds back no message from a member that has forwarded a read (adr/0042). A follower with watches therefore
+   * A leader holds back no message from a member that has forwarded a read. A follower with watches therefore
    * sends empty reads, except under a load at which merged messages matter more.
    */
   #stayPrompt(now: number): void {

@@ -1,7 +1,8 @@
 import { compactsWhenFull } from "./retention-policy.ts";
 import type { Member } from "../member/member.ts";
 
-// A default quota that follows a memory limit without shutting out existing data. ADR 69 has the reasons.
+// A default quota that follows a memory limit without shutting out existing data. A member settles it once in each run
+// and records it in a note, because a rule by size alone would give a full store the largest quota at its next start.
 
 /** A store counts as full above this share of a quota, because its alarm would not clear there. */
 const FULL_SHARE = 0.9;

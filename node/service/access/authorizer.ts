@@ -219,7 +219,7 @@ export class Authorizer {
 
   /**
    * Checks a write right after a quorum round. An entry names one user, so a write that needs the permissions of
-   * several is decided here and proposed in the member's name (adr/0037).
+   * several is decided here and proposed in the member's name (adr/0023).
    */
   #confirmed(principal: Principal, accesses: readonly Access[]): Identity {
     const identity = this.recheck(principal, accesses);

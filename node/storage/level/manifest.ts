@@ -1,4 +1,5 @@
-// Completes or undoes a change of LevelDB's file list that a power cut has interrupted. See adr/0063.
+// Completes or undoes a change of LevelDB's file list that a power cut has interrupted. POSIX does not promise the
+// order on which LevelDB relies. A wrong choice gives no wrong data, because the checkpoint is verified afterwards.
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { removeDurably, writeDurably } from "./durable-file.ts";

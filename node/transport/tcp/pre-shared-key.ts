@@ -1,4 +1,4 @@
-/** TLS 1.3 with a key from the cluster secret in place of certificates (adr/0061). */
+/** TLS 1.3 with a key from the cluster secret in place of certificates (adr/0089). */
 import { constants } from "node:crypto";
 import {
   type ConnectionOptions,

@@ -20,7 +20,7 @@ const BATCH_JOBS = 100;
 
 /**
  * Ends the delays that are over by the wall clock, but whose TTL stood still while the cluster was down, as it does under
- * machine version 2 (adr/0078).
+ * machine version 2 (adr/0076).
  */
 export class OverdueJobs {
   readonly #store: Transactions;
