@@ -401,9 +401,8 @@ spec:
                         - Reject
                       description: >-
                         What happens to a client certificate whose common name is not a user. Allow: it authenticates as
-                        `<cluster>-client`, which can access all keys, unless its user was deleted. Members of 0.6.0
-                        apply that exception only to ConcordUsers. Default: Reject in a new cluster. A cluster that
-                        allows them keeps doing so, and is unhealthy until this is set.
+                        `<cluster>-client`, which can access all keys, unless its user was deleted. Default: Reject in a
+                        new cluster. A cluster that allows them keeps doing so, and is unhealthy until this is set.
                   description: >-
                     Authentication and authorization of clients. Changing it does not restart the members, unless that
                     opens the cluster to clients without credentials.
@@ -1633,9 +1632,7 @@ spec:
                       items:
                         type: string
                       x-kubernetes-list-type: atomic
-                      description: >-
-                        The names of unknown certificates that were allowed since the members started. Members of 0.6.0
-                        report none.
+                      description: The names of unknown certificates that were allowed since the members started.
                 machineVersion:
                   type: integer
                   description: Version of the stored data format. Users require version 2.

@@ -113,8 +113,7 @@ spec:
                   type: object
                   description: >-
                     Clears the NOSPACE alarm, which makes a full cluster reject writes. Members clear it automatically
-                    once they have free space. Use this for members that cannot, because they are gone or run an older
-                    version.
+                    once they have free space. Use this for members that cannot, because they are gone.
                 checkConsistency:
                   type: object
                   description: Compares the data of all members at one revision.

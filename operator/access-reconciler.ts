@@ -22,6 +22,9 @@ import {
   withSecrets,
 } from "./observe/user.ts";
 import { ACCESS_VERSION } from "./plan/access.ts";
+import { isTooOld } from "./plan/old-members.ts";
+import { conditionOf } from "./plan/status/condition-list.ts";
+import { parseVersion } from "./plan/version.ts";
 import type { KeptUser } from "./plan/kept-tokens.ts";
 import type { ClusterInfo } from "./plan/observed.ts";
 import { authNotOn, type Outcome, outcome, type OutcomeStatus } from "./plan/outcome.ts";
@@ -156,6 +159,9 @@ export class AccessReconciler {
     const { name, namespace, status } = cluster;
     if (isPaused(cluster))
       return outcome("unseen", "Paused", `The operator makes no changes while ConcordCluster ${name} is paused`);
+    // Such members would treat the certificate of a deleted user as unknown, which may give it access to all keys.
+    const support = conditionOf(status.conditions, "VersionSupported");
+    if (support?.status === "False") return outcome("stalled", support.reason, support.message);
     const unavailable = outcome(
       "unseen",
       "WaitingForCluster",
@@ -166,8 +172,8 @@ export class AccessReconciler {
     const trust = admin && (await secrets.get(namespace, clientSecretName(cluster), signal));
     const authorities = trust && secretData(trust).get("ca.crt");
     if (admin === undefined || authorities === undefined) return unavailable;
-    const { state, clusterId, machineVersion, auth } = await admin.status({ signal });
-    if (state !== "running" || clusterId !== status.clusterID) return unavailable;
+    const { state, clusterId, version, machineVersion, auth } = await admin.status({ signal });
+    if (state !== "running" || clusterId !== status.clusterID || isTooOld(parseVersion(version))) return unavailable;
     // The first user would raise the machine version. That is irreversible, so it is left to the cluster's owner.
     if (auth === undefined || machineVersion < ACCESS_VERSION) return authNotOn(name);
     return { cluster, clusterId, auth, authorities, isBeingRestored: isRestored, access: admin.access, signal };

@@ -41,10 +41,10 @@ const FoundCluster = Type.Object({
   to: BackupPoint,
   /** The clusters in the folder from which it descends through restores and quorum recoveries, oldest first. */
   ancestors: Type.Immutable(Type.Array(Type.String())),
-  /** The clusters that took its place, and those that share its past but went on separately. Added in 0.6.0. */
+  /** The clusters that took its place, and those that share its past but went on separately. */
   replacedBy: Type.Optional(Type.Immutable(Type.Array(Type.String()))),
   forks: Type.Optional(Type.Immutable(Type.Array(Type.String()))),
-  /** The restore that created it, which relates it to clusters in other folders. Added in 0.6.0. */
+  /** The restore that created it, which relates it to clusters in other folders. */
   origin: Type.Optional(
     Type.Object({
       /** The first cluster of its recorded ancestry, and the one that was restored. */
@@ -110,11 +110,5 @@ const JobFailure = Type.Object({
 });
 export type JobFailure = Readonly<Static<typeof JobFailure>>;
 
-/** Returns undefined for any other failure. A Job has the members' image, which prints only a sentence up to 0.6.0. */
-export function readJobFailure(text: string): JobFailure | undefined {
-  const reported = readJson(JobFailure, text);
-  if (reported !== undefined) return reported;
-  if (text.includes("its member never had any data")) return { message: text, isEmpty: true };
-  const [, message = "", olderData] = /([^"]*)\. Add an ID to the path: "([^"]+\/)" restores/.exec(text) ?? [];
-  return olderData === undefined ? undefined : { message, olderData };
-}
+/** Returns undefined for any other failure. */
+export const readJobFailure = (text: string): JobFailure | undefined => readJson(JobFailure, text);

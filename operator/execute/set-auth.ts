@@ -1,5 +1,4 @@
 import { type AdminClient, ConcordError } from "../../node/client/index.ts";
-import { NOBODY } from "../../node/contract/nobody.ts";
 import type { SetAuthAction } from "../plan/actions.ts";
 import { clientUserName } from "../resources/names.ts";
 import { StaleObservationError } from "../runtime/errors.ts";
@@ -15,8 +14,6 @@ export async function executeSetAuth(context: ActionContext, action: SetAuthActi
   if (mode !== from) throw new StaleObservationError(`The auth mode was changed to ${mode} concurrently`);
   try {
     if (formerFallback !== undefined) await copyUser(access, formerFallback, clientUser, signal);
-    // Members of 0.6.0 would create a missing fallback user with access to all keys.
-    if (auth.certificates.user === NOBODY) await access.putUser(NOBODY, { roles: [], disabled: true }, { signal });
     await access.setAuth(auth, { signal });
     if (auth.certificates.user === clientUser) context.lastApplied.clientUsers.set(context.clusterKey, clusterId);
   } catch (error) {

@@ -9,10 +9,9 @@ import {
   TOKEN_DESCRIPTION,
   tokenId,
 } from "../observe/user.ts";
-import { hasFallback } from "../plan/access.ts";
 import { formatTime } from "../plan/time.ts";
 import type { UserAction } from "../plan/user.ts";
-import { originOfUser, userName, userOfRole, userRoleName } from "../resources/names.ts";
+import { userName, userOfRole, userRoleName } from "../resources/names.ts";
 import { buildUserSecret, connectionData } from "../resources/user-secret.ts";
 import { RESOURCES } from "../runtime/kubernetes-object.ts";
 import type { ExecutorParts } from "./context.ts";
@@ -54,26 +53,16 @@ export async function executeForUser(context: UserContext, seen: UserSnapshot, a
 
 /** Removes the users, roles and tokens of deleted ConcordUsers. The role goes last, because it marks what remains. */
 export async function removeFormerUsers(
-  { access, auth, signal }: Pick<OpenCluster, "access" | "auth" | "signal">,
+  { access, signal }: Pick<OpenCluster, "access" | "signal">,
   isPresent: (username: string) => boolean,
 ): Promise<string[]> {
-  // Members of 0.6.0 treat a deleted user's certificate as unknown, so the user stays without access until their upgrade.
-  const wouldFallBack = hasFallback(auth) && auth.unknownNames === undefined;
   const removed: string[] = [];
-  for (const { name: role, permissions } of await access.roles({ signal })) {
+  for (const { name: role } of await access.roles({ signal })) {
     const name = userOfRole(role);
     if (name === undefined || isPresent(name)) continue;
     const user = await ifFound(access.user(name, { signal }));
-    const isOwn = user?.roles.includes(role) === true;
-    if (isOwn && wouldFallBack && originOfUser(name).namespace === undefined) {
-      for (const { id } of await access.tokens.list(name, { signal })) await access.tokens.revoke(id, { signal });
-      if (user.roles.length > 1 || user.subjects.length > 0 || user.hasPassword)
-        await access.putUser(name, { roles: [role], password: null }, { signal, ifEpoch: user.epoch });
-      if (permissions.length > 0) await access.putRole(role, { permissions: [] }, { signal });
-    } else {
-      if (isOwn) await access.deleteUser(name, { signal, ifEpoch: user.epoch });
-      await access.deleteRole(role, { signal });
-    }
+    if (user?.roles.includes(role) === true) await access.deleteUser(name, { signal, ifEpoch: user.epoch });
+    await access.deleteRole(role, { signal });
     removed.push(name);
   }
   return removed;

@@ -85,8 +85,8 @@ export class MemberClients {
       const admin = await this.open(cluster, pod, signal);
       if (admin === undefined || memberId === undefined) return undefined;
       try {
-        const { compactRevision, hashedFrom = compactRevision, hash } = await admin.hash({ revision, signal });
-        const report: HashReport = { type: "hash", memberId, hashedFrom, hash };
+        const { hash } = await admin.hash({ revision, signal });
+        const report: HashReport = { type: "hash", memberId, hash };
         if (entry !== undefined) entry.hash = { revision, report };
         return report;
       } catch (error) {

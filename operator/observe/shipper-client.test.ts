@@ -63,8 +63,7 @@ test("reads the shipper's recovery window, and keeps its last report", async () 
     report: REPORT,
     lastReport: REPORT,
   });
-  // Older images do not have this endpoint.
-  status = 404;
+  status = 503;
   expect(await observe()).toMatchObject({ report: undefined, lastReport: REPORT });
 });
 

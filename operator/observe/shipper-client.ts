@@ -63,7 +63,6 @@ export class ShipperClient {
         redirect: "error",
         signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]),
       });
-      // Older images do not have this endpoint.
       return response.ok ? ((await response.json()) as ShipperReport) : undefined;
     } catch {
       return undefined;

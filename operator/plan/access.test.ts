@@ -81,12 +81,16 @@ test("a cluster that an earlier operator has opened keeps its pods, and is unhea
   expect(healthOf(named)?.status).toBe("True");
 });
 
-test("members of 0.6.0 keep their fallback until the spec decides, and can then reject unknown certificates", () => {
+test("a cluster keeps its fallback until the spec decides, and then rejects unknown certificates", () => {
   const [old, reject] = [withUsers("on"), { access: { unknownCertificates: "Reject" } } as const];
   expect(healthOf(three({}, old))).toMatchObject({ status: "False", reason: "UnknownCertificatesAllowed" });
   expect(healthOf(three({ access: { unknownCertificates: "Allow" } }, old))?.status).toBe("True");
   const auth = { mode: "on", certificates: { user: NOBODY, optional: true } } as const;
-  expect(decision(three(reject, old))).toMatchObject({ auth, formerFallback: "demo-client" });
+  expect(decision(three(reject, old))).toMatchObject({
+    auth: { certificates: { rejectUnknown: true } },
+    formerFallback: "demo-client",
+  });
+  expect(plan(three(reject, { ...old, version: "0.6.0" }), NOW).blocked?.invariant).toBe("SupportedVersion");
   expect([decision(three(reject, { ...old, auth })), healthOf(three({}, { ...old, auth }))?.status]).toEqual([
     undefined,
     "True",

@@ -19,7 +19,7 @@ const MEMBER_MODE = { Off: "off", Observe: "observe", On: "on" } as const;
 const SPEC_MODE = { off: "Off", observe: "Observe", on: "On" } as const;
 const REASON = "ChangingAccess";
 const TOO_OLD =
-  "The members run a release that does not support users. Upgrade them with spec.image, or remove spec.access.mode";
+  "The members are too old for the operator to change their access. Upgrade them with spec.image, as the condition VersionSupported describes";
 
 export const hasFallback = (auth: AuthSettings | undefined): boolean => (auth?.certificates.user ?? NOBODY) !== NOBODY;
 
@@ -32,7 +32,7 @@ function awaitsClientUser({ observed, leader, clusterId }: View): boolean {
   const auth = leader?.report.auth;
   const isRestored =
     status.renewal === undefined ? spec.bootstrap?.restore !== undefined : status.renewal.survivor === undefined;
-  const rejects = auth?.certificates.user === NOBODY && auth.unknownNames !== undefined;
+  const rejects = auth?.certificates.user === NOBODY;
   return isRestored && rejects && status.access === undefined && observed.clientUserCreatedIn !== clusterId;
 }
 
@@ -66,7 +66,7 @@ export function bootstrapAuth(cluster: ClusterInfo, founder: MemberReport): Gran
   const { access } = cluster.spec;
   const mode = MEMBER_MODE[access?.mode ?? "On"];
   if (mode === "off" || founder.auth === undefined) return undefined;
-  const rejects = access?.unknownCertificates !== "Allow" && founder.auth.unknownNames !== undefined;
+  const rejects = access?.unknownCertificates !== "Allow";
   const optional = isTokenEnough(cluster.spec);
   return { mode, certificates: { user: clientUserName(cluster), optional, ...(rejects && { rejectUnknown: true }) } };
 }
@@ -90,19 +90,19 @@ export function accessStep(view: View, leader: ConfirmedLeader, isUpdating: bool
   if (isUnchanged && !awaitsUser) return undefined;
   // Older pods may accept clients without a certificate, and only auth keeps those clients from the keys.
   if (isUpdating && from === "on" && mode !== "on") return undefined;
-  if (present === undefined) return blocked(REASON, "SupportedVersion", TOO_OLD, { terminal: true });
+  if (present === undefined || view.versionSupport.condition.status === "False")
+    return blocked(REASON, "SupportedVersion", TOO_OLD, { terminal: true });
   const obstacle = machineVersion < ACCESS_VERSION ? mayRaiseVersion(view) : undefined;
   if (obstacle !== undefined) return wait(REASON, obstacle);
   // Certificates keep the permissions that they had without auth. This happens only once, because deleting their user
   // is a deliberate way to revoke them.
   const isFirstTime = from !== "on" && mode !== "off" && present.certificates.user === undefined;
   const createsUser = isFirstTime || awaitsUser || (changesFallback && unknown === "Allow");
-  const rejecting = present.unknownNames === undefined ? { user: NOBODY } : { rejectUnknown: true };
   const auth: AuthSettings = {
     mode,
     certificates: {
       optional,
-      ...((unknown === "Reject" || (awaitsUser && unknown === undefined)) && rejecting),
+      ...((unknown === "Reject" || (awaitsUser && unknown === undefined)) && { rejectUnknown: true }),
       ...(createsUser && { user: clientUserName(cluster) }),
     },
   };

@@ -9,6 +9,6 @@ export interface AuthSettings {
     /** In a request, this removes the fallback, although `user` is still created. */
     readonly rejectUnknown?: boolean;
   };
-  /** In a report, the certificates that have authenticated as that user. Members that omit it reject `rejectUnknown`. */
+  /** In a report, the certificates that have authenticated as that user. */
   readonly unknownNames?: readonly string[];
 }

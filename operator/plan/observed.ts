@@ -108,7 +108,7 @@ export interface OperationInfo extends ObjectIdentity {
 
 /** One member's hash of its data at the requested revision. */
 export type HashReport =
-  | { readonly type: "hash"; readonly memberId: string; readonly hashedFrom: number; readonly hash: string }
+  | { readonly type: "hash"; readonly memberId: string; readonly hash: string }
   /** The member has compacted that revision. */
   | { readonly type: "compacted"; readonly memberId: string };
 

@@ -35,9 +35,9 @@ const supportOf = ({ status }: Plan) => conditionOf(status.conditions, "VersionS
 
 describe("the condition VersionSupported", () => {
   it.each([
-    ["0.5.0", all("0.5.0"), "demo-m1, demo-m2, demo-m3. The oldest runs 0.5.0. Set spec.image to version 0.6. "],
-    ["main", ["0.6.0", "0.5.1", "0.6.0"], ": demo-m2. The oldest runs 0.5.1. Set spec.image to version 0.6. "],
-    ["0.3.0", all("0.3.0"), "Set spec.image to version 0.4, and continue one minor version at a time up to 0.6"],
+    ["0.6.0", all("0.6.0"), "demo-m1, demo-m2, demo-m3. The oldest runs 0.6.0. Set spec.image to version 0.7. "],
+    ["main", ["0.7.0", "0.6.1", "0.7.0"], ": demo-m2. The oldest runs 0.6.1. Set spec.image to version 0.7. "],
+    ["0.4.0", all("0.4.0"), "Set spec.image to version 0.5, and continue one minor version at a time up to 0.7"],
   ])("names the step for the tag %s with the versions %j", (tag, versions, text) => {
     const result = plan(cluster(tag, versions), NOW);
     expect(supportOf(result)).toMatchObject({ status: "False", reason: "MembersTooOld" });
@@ -45,22 +45,22 @@ describe("the condition VersionSupported", () => {
     expect(result.events).toContainEqual(expect.objectContaining({ type: "Warning", reason: "MembersTooOld" }));
   });
 
-  it.each(["0.6.0", "0.7.0-rc.1", "1.0.0"])("is true for %s whatever the tag, also during an outage", (version) => {
+  it.each(["0.7.0", "0.8.0-rc.1", "1.0.0"])("is true for %s whatever the tag, also during an outage", (version) => {
     const observed = cluster("0.1.0", all(version));
     expect([observed, silenced(observed)].map((each) => supportOf(plan(each, NOW))?.status)).toEqual(["True", "True"]);
   });
 
   it.each([
-    ["0.5.0", "False"],
-    ["0.6.0", "True"],
+    ["0.6.0", "False"],
+    ["0.7.0", "True"],
     ["main", "Unknown"],
   ])("follows the tag %s if no member has responded yet", (tag, status) => {
     expect(supportOf(plan({ ...cluster(tag, all("")), reports: [] }, NOW))?.status).toBe(status);
   });
 
   it("ignores the old pod of a member that was removed", () => {
-    const observed = cluster("0.6.0", all("0.6.0"));
-    const left = runningCluster({}, [1, 2, 3, 4], { 4: { ...DOWN, pod: { image: "concord:0.5.0", overdue: true } } });
+    const observed = cluster("0.7.0", all("0.7.0"));
+    const left = runningCluster({}, [1, 2, 3, 4], { 4: { ...DOWN, pod: { image: "concord:0.6.0", overdue: true } } });
     const { members = [] } = left.cluster.status;
     const removing = { ...observed.cluster, status: { ...observed.cluster.status, members } };
     const pods = [...observed.pods, ...left.pods.slice(3)];
@@ -69,42 +69,42 @@ describe("the condition VersionSupported", () => {
 });
 
 it("a newer operator keeps an old cluster ready, restarts no member, and ships its backup with its own image", () => {
-  const old = cluster("0.4.0", all("0.4.0"), { continuousBackup: { destination: { s3: { bucket: "b" } } } });
-  const result = plan({ ...old, settings: { ...old.settings, defaultImage: "concord:0.7.0" } }, NOW);
+  const old = cluster("0.5.0", all("0.5.0"), { continuousBackup: { destination: { s3: { bucket: "b" } } } });
+  const result = plan({ ...old, settings: { ...old.settings, defaultImage: "concord:0.8.0" } }, NOW);
   expect(conditionOf(result.status.conditions, "Ready")?.status).toBe("True");
-  expect(result.status).toMatchObject({ image: "concord:0.4.0", updatedReplicas: 3 });
+  expect(result.status).toMatchObject({ image: "concord:0.5.0", updatedReplicas: 3 });
   expect(result.actions.map(({ type }) => type)).not.toContain("deletePod");
   const shipper = result.actions.find((each) => each.type === "apply" && each.object.metadata.name === "demo-shipper");
-  expect(JSON.stringify(shipper)).toContain('"image":"concord:0.4.0"');
+  expect(JSON.stringify(shipper)).toContain('"image":"concord:0.5.0"');
 });
 
 it("an old cluster gets the same certificates as a supported one, also while its upgrade is rejected", () => {
   const secretsOf = (observed: Observed) => plan(observed, NOW).actions.filter(({ type }) => type.startsWith("issue"));
-  const expected = secretsOf(cluster("0.6.0", all("0.6.0")));
+  const expected = secretsOf(cluster("0.7.0", all("0.7.0")));
   expect(expected).not.toEqual([]);
-  expect(secretsOf(withTag(cluster("0.4.0", all("0.4.0")), "0.7.0"))).toEqual(expected);
+  expect(secretsOf(withTag(cluster("0.5.0", all("0.5.0")), "0.8.0"))).toEqual(expected);
 });
 
 describe("a change of the image", () => {
   it.each([
-    ["0.4.0", "0.4.0", "0.5.0"],
-    ["0.5.0", "0.5.0", "0.6.1"],
-    ["main", "0.5.0", "0.6.0"],
-    ["main", "0.5.0", "next"],
-    ["2.3.0", "0.5.0", "2.4.0"],
-    ["main", "0.6.0", "1.4.2"],
-    ["0.6.0", "0.6.0", "0.7.0"],
-    ["0.7.0", "0.7.0", "0.6.0"],
+    ["0.5.0", "0.5.0", "0.6.0"],
+    ["0.6.0", "0.6.0", "0.7.1"],
+    ["main", "0.6.0", "0.7.0"],
+    ["main", "0.6.0", "next"],
+    ["2.3.0", "0.6.0", "2.4.0"],
+    ["main", "0.7.0", "1.4.2"],
+    ["0.7.0", "0.7.0", "0.8.0"],
+    ["0.8.0", "0.8.0", "0.7.0"],
   ])("from the tag %s with version %s to %s is allowed", (tag, version, desired) => {
     const { status, blocked } = plan(withTag(cluster(tag, all(version)), desired), NOW);
     expect([status.image, blocked]).toEqual([`concord:${desired}`, undefined]);
   });
 
   it.each([
-    ["0.5.0", "0.5.0", "0.7.0", "upgrade to 0.6 first"],
+    ["0.6.0", "0.6.0", "0.8.0", "upgrade to 0.7 first"],
+    ["main", "0.6.0", "0.8.0", "Set spec.image to version 0.7"],
     ["main", "0.5.0", "0.7.0", "Set spec.image to version 0.6"],
-    ["main", "0.4.0", "0.6.0", "Set spec.image to version 0.5"],
-    ["main", "0.5.0", "1.0.0", "Set spec.image to version 0.6"],
+    ["main", "0.6.0", "1.0.0", "Set spec.image to version 0.7"],
   ])("from the tag %s with version %s to %s is rejected", (tag, version, desired, step) => {
     const { status, actions, blocked } = plan(withTag(cluster(tag, all(version)), desired), NOW);
     expect(blocked).toMatchObject({ invariant: "SupportedVersion" });
@@ -113,12 +113,12 @@ describe("a change of the image", () => {
   });
 
   it("stays rejected while no member responds", () => {
-    const observed = silenced(withTag(cluster("main", all("0.5.0")), "0.7.0"));
+    const observed = silenced(withTag(cluster("main", all("0.6.0")), "0.8.0"));
     expect(plan(observed, NOW).status.image).toBe("concord:main");
   });
 
   it("is rejected while a pod still runs the version before its template's", () => {
-    const observed = cluster("0.6.0", ["0.6.0", "0.6.0", "0.5.0"], { updateStrategy: { type: "OnDelete" } });
-    expect(plan(withTag(observed, "0.7.0"), NOW).status.image).toBe("concord:0.6.0");
+    const observed = cluster("0.7.0", ["0.7.0", "0.7.0", "0.6.0"], { updateStrategy: { type: "OnDelete" } });
+    expect(plan(withTag(observed, "0.8.0"), NOW).status.image).toBe("concord:0.7.0");
   });
 });

@@ -1,11 +1,11 @@
-/** Members of later versions refuse peers older than 0.6.0, so an older cluster must be upgraded to 0.6 first. */
+/** Members of later versions refuse peers older than 0.7.0, so an older cluster must be upgraded to 0.7 first. */
 import type { ConditionValue } from "../api/v1alpha1/conditions.ts";
 import type { ClusterInfo, MemberReport, PodInfo, StatefulSetInfo } from "./observed.ts";
 import { conditionOf } from "./status/condition-list.ts";
 import { compareVersions, parseVersion, type Version, versionOf } from "./version.ts";
 
 /** The oldest version that members of this release accept as a peer. */
-const OLDEST_PEER: Version = [0, 6, 0];
+const OLDEST_PEER: Version = [0, 7, 0];
 const OLDEST_PEER_MINOR = OLDEST_PEER.slice(0, 2).join(".");
 
 interface Member {

@@ -165,10 +165,9 @@ describe("compact", () => {
 
 describe("checkConsistency", () => {
   const task = operation({ checkConsistency: {} }, { revision: 100 });
-  const respond = (serial: number, hash = "aa", hashedFrom = 0): HashReport => ({
+  const respond = (serial: number, hash = "aa"): HashReport => ({
     type: "hash",
     memberId: raftId(serial),
-    hashedFrom,
     hash,
   });
   const check = (...hashes: HashReport[]) => plan({ ...withOperations(three, task), hashes }, NOW);
@@ -176,7 +175,6 @@ describe("checkConsistency", () => {
   it("compares the data of all members at one revision", () => {
     expect(outcome(check(respond(1), respond(2)))).toBe("Unknown Running");
     expect(outcome(check(respond(1), respond(2), respond(3)))).toBe("True Done");
-    expect(outcome(check(respond(1), respond(2, "aa", 5), respond(3)))).toBe("Unknown Running");
     const different = check(respond(1), respond(2), respond(3, "bb"));
     expect(outcome(different)).toBe("False Inconsistent");
     expect(message(different)).toContain("demo-m3 bb");

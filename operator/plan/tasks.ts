@@ -213,9 +213,6 @@ const checkConsistency: Task<"checkConsistency"> = (view, leader, _desired, { re
   const reported = responses.flatMap(({ name, response }) =>
     response?.type === "hash" ? [{ name, ...response }] : [],
   );
-  // In older versions the hash includes the history, so hashes are comparable only if it starts at the same revision.
-  const begins = new Set(reported.map(({ hashedFrom }) => hashedFrom));
-  if (begins.size > 1) return waiting("Waiting for all members to compact the same history");
   const different = new Set(reported.map(({ hash }) => hash));
   if (different.size === 1) return done(`${reported.length} members have the same data at revision ${revision}`);
   const list = reported.map(({ name, hash }) => `${name} ${hash}`).join(", ");

@@ -33,23 +33,17 @@ describe("a finished upgrade", () => {
 
   it.each([
     ["0.8.0", "0.7.0", 3],
-    ["0.7.0", "0.6.0", 2],
-    ["0.6.0", "0.5.0", 2],
-    ["0.5.0", "0.4.0", 2],
-    ["0.4.0", "0.3.0", 2],
-    ["0.3.1", "0.2.0", 2],
-    ["0.2.0", "0.1.0", 1],
     ["1.5.0", "1.4.2", 2],
   ])("can be rolled back from %s to %s at machine version %i", (from, to, machineVersion) => {
     expect(versionRejection([`c:${from}`], `c:${to}`, at(machineVersion))).toBeUndefined();
   });
 
   it.each([
-    [["c:0.2.0"], "c:0.1.0", 2],
+    [["c:0.8.0"], "c:0.7.0", 4],
     [["c:0.7.0"], "c:0.6.0", 3],
     [["c:1.5.0"], "c:1.4.2", 3],
-    [["c:0.3.1"], "c:0.1.0", 1],
-    [["c:0.3.1", "c:0.2.0"], "c:0.1.0", 1],
+    [["c:0.9.1"], "c:0.7.0", 1],
+    [["c:0.9.1", "c:0.8.0"], "c:0.7.0", 1],
   ])("cannot be rolled back from %s to %s at machine version %i", (running, desired, machineVersion) => {
     expect(versionRejection(running, desired, at(machineVersion))).toContain("older");
   });

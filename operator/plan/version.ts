@@ -5,17 +5,9 @@ export type Version = readonly [major: number, minor: number, patch: number];
 type MachineVersions = Pick<MemberReport, "machineVersion" | "machineVersionMax">;
 
 /** The highest machine version that all builds of an earlier minor version support. */
-const MACHINE_VERSIONS: Readonly<Record<string, number>> = {
-  "0.1": 1,
-  "0.2": 2,
-  "0.3": 2,
-  "0.4": 2,
-  "0.5": 2,
-  "0.6": 2,
-  "0.7": 3,
-};
+const MACHINE_VERSIONS: Readonly<Record<string, number>> = { "0.7": 3 };
 
-/** Parses a version such as `0.6.0` or `v0.7.0-rc.1`. Returns undefined for any other text. */
+/** Parses a version such as `0.7.0` or `v0.8.0-rc.1`. Returns undefined for any other text. */
 export function parseVersion(text: string): Version | undefined {
   const match = /^v?(\d{1,6})\.(\d{1,6})\.(\d{1,6})(?:[-+][\w.-]*)?$/.exec(text);
   return match === null ? undefined : [Number(match[1]), Number(match[2]), Number(match[3])];

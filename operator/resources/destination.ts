@@ -37,7 +37,7 @@ export function newLocation(
 ): string {
   const { namespace, name, clusterId } = cluster;
   const file = `${backup.name}.${backup.uid}.snap.zst`;
-  // Volumes use flat names, because older images do not create directories.
+  // Volumes use flat names, because a save creates no directories.
   if (destination.s3 === undefined) return locationOf(destination, `${name}.${clusterId}.${file}`);
   const folders = [prefixOf(destination.s3), namespace, name, clusterId].filter((each) => each !== undefined);
   return locationOf(destination, [...folders, file].join("/"));
@@ -94,8 +94,6 @@ function storageAccess(destination: BackupDestination | undefined): Access {
     AWS_REGION: s3.region,
     // The endpoint is set only for S3, because a role's credentials come from a different AWS service.
     AWS_ENDPOINT_URL_S3: s3.endpoint?.replace(/\/$/, ""),
-    // Older images support only this variable. With static keys, no other AWS service is called.
-    AWS_ENDPOINT_URL: credentials === undefined ? undefined : s3.endpoint?.replace(/\/$/, ""),
     AWS_CA_BUNDLE: authorities === undefined ? undefined : `${CA_PATH}/ca.crt`,
   };
   const ca = authorities === undefined ? [] : [{ name: "bucket-ca", secret: { secretName: authorities.name } }];

@@ -124,7 +124,11 @@ export class Backups {
       isNodeSilent: false,
     };
     const { clusterId = "", from, to, bucket } = this.#shipped ?? {};
-    const report = { fault: "", ...(from && to && bucket === this.#shippersBucket && { clusterId, from, to }) };
+    const report = {
+      fault: "",
+      diverged: false,
+      ...(from && to && bucket === this.#shippersBucket && { clusterId, from, to }),
+    };
     return {
       pod: { ...pod, templateHash: annotations?.[ANNOTATION.templateHash] },
       problem: "",

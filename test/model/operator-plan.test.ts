@@ -124,7 +124,7 @@ describe("the plan under random faults", () => {
   });
 });
 
-describe("a cluster that is older than 0.6.0", () => {
+describe("a cluster that is older than 0.7.0", () => {
   const versionsOf = (world: World): string[] => [...world.pods.values()].map(versionOf).sort();
   const conditionIn = (world: World, type: string) => conditionOf(world.status.conditions, type);
 
@@ -136,19 +136,19 @@ describe("a cluster that is older than 0.6.0", () => {
 
   it.each(SEEDS)("is upgraded one minor version at a time, and never skips one (seed %i)", (seed) => {
     const { world, operator } = run(`old-${seed}`);
-    edit(world, { replicas: world.random.pick([1, 3, 5]), image: { tag: "0.4.0" } });
+    edit(world, { replicas: world.random.pick([1, 3, 5]), image: { tag: "0.5.0" } });
     converge(world, operator);
-    for (const next of [world.random.pick(["0.5.0", "old"]), "0.6.0"]) {
+    for (const next of [world.random.pick(["0.6.0", "old"]), "0.7.0"]) {
       const pods = [...world.pods.values()];
-      edit(world, { image: { tag: "0.7.0" } });
+      edit(world, { image: { tag: "0.8.0" } });
       runPasses(world, operator, 60, FAULTY);
       expect([...world.pods.values()]).toEqual(pods);
       expect(conditionIn(world, "VersionSupported")?.status).toBe("False");
       changeImage(world, operator, next);
     }
     expect(conditionIn(world, "VersionSupported")?.status).toBe("True");
-    changeImage(world, operator, "0.7.0");
-    expect(new Set(versionsOf(world))).toEqual(new Set(["0.7.0"]));
+    changeImage(world, operator, "0.8.0");
+    expect(new Set(versionsOf(world))).toEqual(new Set(["0.8.0"]));
   });
 
   it.each(SEEDS)("stops an upgrade at the first member if no tag is a version (seed %i)", (seed) => {
@@ -161,11 +161,11 @@ describe("a cluster that is older than 0.6.0", () => {
     // This outlasts the time after which an unreachable member is replaced.
     world.now += 3_600_000;
     runPasses(world, operator, 20);
-    expect(versionsOf(world).filter((version) => version === "0.7.0")).toHaveLength(1);
+    expect(versionsOf(world).filter((version) => version === "0.8.0")).toHaveLength(1);
     expect(conditionIn(world, "Stalled")).toMatchObject({ status: "True", reason: "SupportedVersion" });
-    expect(conditionIn(world, "Stalled")?.message).toContain("Set spec.image to version 0.6");
+    expect(conditionIn(world, "Stalled")?.message).toContain("Set spec.image to version 0.7");
     expect(conditionIn(world, "Available")?.status).toBe("True");
-    changeImage(world, operator, "0.6.0");
+    changeImage(world, operator, "0.7.0");
     expect(volumesOf(world)).toEqual(volumes);
   });
 });

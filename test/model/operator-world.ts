@@ -90,15 +90,15 @@ export interface RaftGroup {
 export const CLUSTER = { name: "demo", namespace: "default", uid: "0a1b2c3d-demo" } as const;
 export const NODES: readonly string[] = Array.from({ length: 8 }, (_, at) => `node-${at}`);
 export const BAD_IMAGE = "concord:broken";
-/** The version in each image. Any other image has version 0.6.0, which works with all of these. */
+/** The version in each image. Any other image has version 0.7.0, which works with all of these. */
 const VERSIONS: Readonly<Record<string, string>> = {
-  "concord:0.4.0": "0.4.0",
   "concord:0.5.0": "0.5.0",
-  "concord:old": "0.5.0",
-  "concord:0.7.0": "0.7.0",
-  "concord:new": "0.7.0",
+  "concord:0.6.0": "0.6.0",
+  "concord:old": "0.6.0",
+  "concord:0.8.0": "0.8.0",
+  "concord:new": "0.8.0",
 };
-export const versionOf = ({ image }: Pod): string => VERSIONS[image] ?? "0.6.0";
+export const versionOf = ({ image }: Pod): string => VERSIONS[image] ?? "0.7.0";
 const LEARNER_STEP = 4;
 const OVERDUE_MS = 60_000;
 
@@ -196,7 +196,7 @@ export class World {
   }
 
   #refusesPeers(pod: Pod): boolean {
-    return versionOf(pod) === "0.7.0" && [...this.pods.values()].some((other) => versionOf(other) < "0.6.0");
+    return versionOf(pod) === "0.8.0" && [...this.pods.values()].some((other) => versionOf(other) < "0.7.0");
   }
 
   voters(group = this.group): RaftMember[] {

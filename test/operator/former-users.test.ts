@@ -1,31 +1,23 @@
 import { expect, onTestFinished, test } from "vitest";
 import { AdminClient } from "../../node/client/index.ts";
 import { copyUser } from "../../operator/execute/set-auth.ts";
-import { removeFormerUsers } from "../../operator/execute/user.ts";
-import { userRoleName } from "../../operator/resources/names.ts";
+import { FakeCluster } from "../support/fake-apiserver/index.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
 const server = serverForEach({ clusterUid: "" });
 
-test("a deleted ConcordUser stays without access while members of 0.6.0 would give its certificate the fallback", async () => {
-  const admin = new AdminClient(server.url);
-  onTestFinished(() => admin.close());
-  const { access } = admin;
-  const role = userRoleName("web");
-  await access.putRole(role, { permissions: [{ verbs: ["read"], keyText: "orders/", prefix: true }] });
-  await access.putRole("extra", {});
-  await access.putUser("web", { roles: [role, "extra"], subjects: ["kubernetes:web"] });
-  await access.tokens.create({ user: "web" });
-  const old = { mode: "on", certificates: { user: "demo-client", optional: true } } as const;
-  const signal = AbortSignal.timeout(60_000);
-
-  await removeFormerUsers({ access, signal, auth: old }, () => false);
-  expect(await access.user("web")).toMatchObject({ roles: [role], subjects: [] });
-  expect([(await access.role(role)).permissions, await access.tokens.list("web")]).toEqual([[], []]);
-
-  await removeFormerUsers({ access, signal, auth: { ...old, unknownNames: [] } }, () => false);
-  expect((await access.users()).map(({ name }) => name)).not.toContain("web");
-  expect((await access.roles()).map(({ name }) => name)).not.toContain(role);
+test("users are not managed on members of 0.6.0, which would give a deleted user's certificate the fallback", async () => {
+  const fake = await FakeCluster.open();
+  onTestFinished(() => fake.close());
+  fake.members.version = "0.6.0";
+  fake.startOperator();
+  fake.createCluster("demo", { replicas: 1 });
+  await fake.ready();
+  fake.createCustom("ConcordUser", "web", { spec: { clusterRef: { name: "demo" } } });
+  const stalled = expect.objectContaining({ type: "Stalled", status: "True", reason: "MembersTooOld" });
+  await expect
+    .poll(() => fake.get("concord.io/concordusers", "web")?.["status"])
+    .toMatchObject({ conditions: expect.arrayContaining([stalled]) });
 });
 
 test("the client Secret of a renamed cluster keeps the access that the fallback user gave it, and gains none", async () => {

@@ -19,7 +19,7 @@ import { millisecondsOf, pastTimeMs } from "../flag-units.ts";
 import { addOutputOption, print } from "../output.ts";
 import type { StreamingIo } from "../program.ts";
 import { OPEN_OPTION, type EncryptionFlags, encryptionOf, UNENCRYPTED_OPTION } from "../encryption-options.ts";
-import { TYPED_STATE_VERSION } from "../../machine/versions.ts";
+import { isOlderRelease, RELEASE_MIN } from "../../contract/older-release.ts";
 import { registerDrill } from "./snapshot-drill.ts";
 import { registerList } from "./snapshot-list.ts";
 import { REPORT_OPTION, reportFailure, writeReport } from "./snapshot-report.ts";
@@ -294,8 +294,11 @@ async function bootstrap(
   return atAnyEndpoint(options, loadAdminClient, async (admin) => {
     const { memberId, memberName } = options;
     const displayed = await admin.status();
-    // A member of 0.6.0 cannot derive a bump from the time, and would keep the revisions.
-    if ((displayed.machineVersionMax ?? 1) < TYPED_STATE_VERSION) request.revisionBump ??= 10 ** 9;
+    if (isOlderRelease(displayed.version))
+      throw new ConcordError(
+        "CONCORD_MEMBERS_TOO_OLD",
+        `The member at ${admin.url} runs Concord ${displayed.version}, but this command needs ${RELEASE_MIN} or newer. Start the member with a newer release`,
+      );
     const target = { memberId: memberId ?? displayed.id, memberName: memberName ?? displayed.name };
     const recovery = await recoveryOf(source, options, io);
     const { revocations } = recovery;

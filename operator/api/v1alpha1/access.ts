@@ -15,7 +15,7 @@ export const AccessSpec = Type.Object(
     unknownCertificates: Type.Optional(
       choice(
         UNKNOWN_CERTIFICATES,
-        "What happens to a client certificate whose common name is not a user. Allow: it authenticates as `<cluster>-client`, which can access all keys, unless its user was deleted. Members of 0.6.0 apply that exception only to ConcordUsers. Default: Reject in a new cluster. A cluster that allows them keeps doing so, and is unhealthy until this is set.",
+        "What happens to a client certificate whose common name is not a user. Allow: it authenticates as `<cluster>-client`, which can access all keys, unless its user was deleted. Default: Reject in a new cluster. A cluster that allows them keeps doing so, and is unhealthy until this is set.",
       ),
     ),
   },
@@ -31,8 +31,7 @@ export const AccessStatus = Type.Object({
   unknownNames: Type.Optional(
     Type.Array(Type.String(), {
       "x-kubernetes-list-type": "atomic",
-      description:
-        "The names of unknown certificates that were allowed since the members started. Members of 0.6.0 report none.",
+      description: "The names of unknown certificates that were allowed since the members started.",
     }),
   ),
 });

@@ -70,7 +70,7 @@ const TASKS = {
     {},
     {
       description:
-        "Clears the NOSPACE alarm, which makes a full cluster reject writes. Members clear it automatically once they have free space. Use this for members that cannot, because they are gone or run an older version.",
+        "Clears the NOSPACE alarm, which makes a full cluster reject writes. Members clear it automatically once they have free space. Use this for members that cannot, because they are gone.",
     },
   ),
   checkConsistency: Type.Object({}, { description: "Compares the data of all members at one revision." }),

@@ -7,7 +7,15 @@ import { recordOf } from "./backup-record.ts";
 
 const NAME = "hourly-100";
 const PATH = `default/demo/${CLUSTER_ID}/${NAME}.first.snap.zst`;
-const RUNNING = { ...CLUSTER, image: "i", clusterId: CLUSTER_ID, members: ["demo-m1"], tlsSecret: "tls", pods: {} };
+const RUNNING = {
+  ...CLUSTER,
+  image: "i",
+  clusterId: CLUSTER_ID,
+  members: ["demo-m1"],
+  readyMembers: ["demo-m1"],
+  tlsSecret: "tls",
+  pods: {},
+};
 const NEW: BackupInfo = {
   name: NAME,
   namespace: "default",
@@ -81,7 +89,11 @@ describe("a restored backup", () => {
     ["Velero's label", { labels: { "velero.io/restore-name": "r" } }, {}],
     ["a schedule that is gone", scheduled, {}],
     ["a schedule that did not create it", scheduled, { schedule: { uid: "s", backups: [] } }],
-    ["its own cluster, which waits for it", {}, { cluster: { ...RUNNING, members: [], awaitedBackup: NAME } }],
+    [
+      "its own cluster, which waits for it",
+      {},
+      { cluster: { ...RUNNING, members: [], readyMembers: [], awaitedBackup: NAME } },
+    ],
     ["a damaged record", record("{"), {}],
     ["a record that names another backup's file", record(JSON.stringify({ ...recordOf(saved), path: "x.zst" })), {}],
   ])("without a file is recognized by %s, and gives the next step", (_, backup, parts) => {

@@ -17,6 +17,7 @@ const REPORT: ShipperReport = {
   from: { revision: 5, timeMs: NOW + 1 },
   to: { revision: 90, timeMs: NOW + 61_999 },
   fault: "",
+  diverged: false,
 };
 const POD: ShipperPod = {
   name: "demo-shipper-0",
@@ -126,7 +127,7 @@ describe("a continuous backup", () => {
       expect(found.events.map(({ reason }) => reason)).toContain("ContinuousBackupDiverged");
       expect(shipperOf(found)).toMatchObject({ spec: { replicas: 1 } });
       expect(reasonOf(planned(false, GONE, found.status))).toBe("Diverged");
-      const healthy = { ...SHIPPER, report: { ...REPORT, diverged: false } };
+      const healthy = { ...SHIPPER, report: REPORT };
       expect(reasonOf(planned(true, healthy, found.status))).toBe("Shipping");
     });
 

@@ -55,8 +55,7 @@ function lagReason(view: View): string {
     return `Node ${nodeName} is not responding: pod ${name} will start on another node within two minutes`;
   if (pod.deleting) return `Pod ${name} is being replaced`;
   if (problem !== "") return `Pod ${name} is not running: ${problem}`;
-  if (report === undefined)
-    return `Pod ${name} on node ${nodeName} is not responding yet, or its image is older than the operator`;
+  if (report === undefined) return `Pod ${name} on node ${nodeName} is not responding yet`;
   return report.fault === ""
     ? "The backup is taking its first full snapshot or catching up on missed writes"
     : report.fault;

@@ -7,7 +7,7 @@ import { placeOf, storageHashOf } from "./search.ts";
 
 /**
  * Returns the end of a continuous backup whose history has diverged from the cluster's. The status keeps that finding
- * for as long as the backup has the same place, unless a shipper that compares histories reports no divergence.
+ * for as long as the backup has the same place, unless a working shipper reports no divergence.
  */
 export function divergenceOf(view: View): ContinuousBackupStatus["diverged"] {
   const { cluster, shipper } = view.observed;

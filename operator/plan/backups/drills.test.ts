@@ -53,7 +53,7 @@ test("an operation requests a full backup, and ends when the shipper reports it 
   const operation = { ...observed.cluster, uid: "full", spec, status: { startTime: formatTime(NOW) } };
   expect(requestIn({ ...observed, operations: [operation] })).toBe(formatTime(NOW));
   const progress = (timeMs: number, now: number): string => {
-    const report = { fault: "", full: { revision: 7, timeMs } };
+    const report = { fault: "", diverged: false, full: { revision: 7, timeMs } };
     const shipper = { pod: undefined, problem: "", report, lastReport: undefined };
     return planTask(buildView({ ...observed, shipper }), operation, now).type;
   };

@@ -13,12 +13,12 @@ export interface ShipperReport {
   /** Every state between `from` and `to` can be restored. */
   readonly from?: ShippedState;
   readonly to?: ShippedState;
-  /** The newest full backup. Shippers up to 0.6.0 omit it. */
+  /** The newest full backup. */
   readonly full?: ShippedState;
   /** The error that blocks the backup, or empty if there is none. */
   readonly fault: string;
-  /** Whether the cluster lacks the backup's history. Shippers up to 0.3.0 do not check that, and omit the field. */
-  readonly diverged?: boolean;
+  /** Whether the cluster lacks the backup's history. */
+  readonly diverged: boolean;
 }
 
 export interface ShipperInfo {

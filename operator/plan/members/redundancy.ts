@@ -26,13 +26,8 @@ export function toleratedFailures(groups: readonly number[], voters: number): nu
 
 /** Groups members by the node that they run on. */
 export function byNode(members: readonly MemberView[]): ReadonlyMap<string, readonly MemberView[]> {
-  const nodes = new Map<string, MemberView[]>();
-  for (const member of members) {
-    // An unscheduled member is a failure domain of its own.
-    const name = member.pod?.nodeName ?? `without a node: ${member.name}`;
-    nodes.set(name, [...(nodes.get(name) ?? []), member]);
-  }
-  return nodes;
+  // An unscheduled member is a failure domain of its own.
+  return Map.groupBy(members, ({ name, pod }) => pod?.nodeName ?? `without a node: ${name}`);
 }
 
 /**
@@ -81,7 +76,7 @@ function byZone(view: View, members: readonly MemberView[]): ReadonlyMap<string,
   for (const { name, pod } of members) {
     const node = view.observed.nodes.find((each) => each.name === pod?.nodeName);
     const zone = node?.labels["topology.kubernetes.io/zone"];
-    if (zone !== undefined) zones.set(zone, [...(zones.get(zone) ?? []), name]);
+    if (zone !== undefined) zones.getOrInsert(zone, []).push(name);
   }
   return zones;
 }

@@ -60,7 +60,16 @@ const applied = (uid: string, status: ConcordBackupStatus = {}): BackupInfo => (
 });
 
 const planned = ({ uid, clusterId }: Cluster, backup: BackupInfo): BackupPlan => {
-  const cluster = { ...NAMES, uid, clusterId, image: "concord:1", tlsSecret: "tls", pods: {}, members: ["demo-m1"] };
+  const cluster = {
+    ...NAMES,
+    uid,
+    clusterId,
+    image: "concord:1",
+    tlsSecret: "tls",
+    pods: {},
+    members: ["demo-m1"],
+    readyMembers: ["demo-m1"],
+  };
   return planBackup(
     { backup, cluster, defaultImage: "concord:1", assignsUserIds: false, saving: undefined, deletion: undefined },
     NOW,

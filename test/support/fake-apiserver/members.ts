@@ -84,6 +84,8 @@ export class FakeMembers {
   readonly changes: string[] = [];
   /** Every Job that lists a destination reports these backups. */
   backups: FoundBackups = { clusters: [], problems: [] };
+  /** The version that every member reports. */
+  version: string = VERSION;
   hook: ApiHook = () => undefined;
   onChange: () => void = () => undefined;
 
@@ -301,7 +303,7 @@ export class FakeMembers {
       name,
       clusterId: data.clusterId,
       clusterUid: data.clusterUid,
-      version: VERSION,
+      version: this.version,
       role: leads ? "leader" : member?.learner === true ? "learner" : "follower",
       leaderId,
       term: cluster?.term ?? 0,
