@@ -1,5 +1,4 @@
-import { execFileSync } from "node:child_process";
-import { cpSync, globSync } from "node:fs";
+import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type { Message } from "../../hub/history/model/schema.ts";
@@ -110,8 +109,6 @@ test.for([
   const [data, backup, restored] = [join(folder, "data"), join(folder, "backup"), join(folder, "restored")];
   const hasCampaigns = writer !== "0.2.0";
   const meta = await started(new MockWhatsApp());
-  // A directory that this version creates has a machine version that the last release cannot read.
-  if (writer === "current") await (await openShop(reader, data, meta)).hub.stop("SIGTERM");
   const first = await openShop(writer, data, meta);
   const repair = await write(first, meta, hasCampaigns);
   await exportKeyOf(data);
@@ -120,10 +117,6 @@ test.for([
   await first.hub.stop("SIGKILL");
   repair();
   const flags = [`--current-history=${data}/history`, `--encryption-key-file=${data}/encryption.key`];
-  // This is the step that the changelog gives for a rollback.
-  if (writer === "current")
-    for (const pack of globSync(`${backup}/history/_packs/*`))
-      execFileSync("tar", ["-xf", pack, "-C", `${backup}/history`]);
   const restoring = await programOf(reader).concord(["hub", "restore", backup, `--data-dir=${restored}`, ...flags]);
   expect(restoring).toMatchObject({ status: 0 });
   cpSync(`${data}/encryption.key`, `${restored}/encryption.key`);

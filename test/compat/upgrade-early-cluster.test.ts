@@ -61,9 +61,9 @@ async function write(program: ReleasedProgram, { url }: Host, keys: readonly str
   for (const key of keys) await store.put(key, randomBytes(1_000_000));
 }
 
-/** Reads the history from the member's own state. */
-async function historyAt({ url }: Host, revision: number): Promise<string[]> {
-  await using store = await connect({ endpoints: [url], ...LONG_TIMEOUT });
+/** Reads the history from the member's own state, with the client of the program that the member runs. */
+async function historyAt(program: ReleasedProgram, { url }: Host, revision: number): Promise<string[]> {
+  await using store = await (await program.client()).connect({ endpoints: [url], ...LONG_TIMEOUT });
   const digests = [];
   for (let at = revision - 11; at <= revision; at += 1) {
     const row = await store.get("long", { revision: at });
@@ -94,11 +94,11 @@ test("a long history of the first release is loaded, and moves to and from the l
       Array.from({ length: 80 }, (_, at) => `other/${at}`),
     );
   const { revision } = await a.status();
-  const history = await historyAt(a, revision);
+  const history = await historyAt(first, a, revision);
   // The first release keeps the whole history in one page, which these writes move into its checkpoint.
   await outrun(first);
   await restartAll(today);
-  expect(await historyAt(a, revision)).toEqual(history);
+  expect(await historyAt(today, a, revision)).toEqual(history);
 
   for (const [sender, receiver] of [
     [today, last],
@@ -108,6 +108,6 @@ test("a long history of the first release is loaded, and moves to and from the l
     await c.stop("SIGTERM");
     await outrun(sender);
     await catchUp(c, receiver);
-    expect(await historyAt(c, revision)).toEqual(history);
+    expect(await historyAt(receiver, c, revision)).toEqual(history);
   }
 });

@@ -107,7 +107,7 @@ test.each(["the last release", "this version"])(
   TIMEOUT,
   async (founder) => {
     const [first, other] = founder === "this version" ? [today, release] : [release, today];
-    // The last listed address is down, so this version founds a cluster only on request.
+    // The last listed address is down, so a replica founds a cluster only on request.
     await createHosts(VOTERS + 1, "--log-level=warn", "--found=true");
     // The replica with the lowest ID founds, so each directory first gets its ID from a replica that waits alone.
     const ids = new Map<Host, string>();
