@@ -3,7 +3,12 @@ import { createWriteStream, statSync } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { ConcordError } from "../../common/errors.ts";
 import { type BackupLocation, locationError } from "../../common/objects/location.ts";
-import type { StreamingIo } from "./program.ts";
+import type { CommandIo } from "./context.ts";
+
+/** The part of a command's streams that a backup to standard output needs. */
+export interface OutputIo extends CommandIo {
+  readonly drained: () => Promise<unknown>;
+}
 
 const STANDARD_OUTPUT = ["-", "/dev/stdout", "/dev/fd/1"];
 
@@ -21,7 +26,7 @@ export function isStream(name: string): boolean {
 }
 
 /** Returns a location that writes a backup to a stream. */
-export function streamLocation(name: string, io: StreamingIo): BackupLocation {
+export function streamLocation(name: string, io: OutputIo): BackupLocation {
   if (isStandardOutput(name) && process.stdout.isTTY)
     throw new ConcordError(
       "CONCORD_USAGE",

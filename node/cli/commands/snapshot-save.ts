@@ -5,13 +5,12 @@ import type { BackupLocation } from "../../../common/objects/location.ts";
 import type { SnapshotInfo } from "../../backup/snapshot-file.ts";
 import type { AdminClient } from "../../client/admin-client.ts";
 import type { SavedBackup } from "../../contract/saved-backup.ts";
-import { isStandardOutput, isStream, streamLocation } from "../backup-stream.ts";
+import { isStandardOutput, isStream, type OutputIo, streamLocation } from "../backup-stream.ts";
 import { addClientOptions, atAnyEndpoint, type ClientOptions, type CommandIo, loadAdminClient } from "../context.ts";
 import { ENCRYPTION_OPTION, type EncryptionFlags, encryptionOf } from "../encryption-options.ts";
 import { followersFirst } from "../followers-first.ts";
 import { print } from "../output.ts";
 import { OVERWRITE_OPTION, type OverwriteFlags, replacingOf } from "../overwrite-option.ts";
-import type { StreamingIo } from "../program.ts";
 import { REPORT_OPTION, writeReport } from "./snapshot-report.ts";
 import { staleWarning } from "./snapshot-text.ts";
 
@@ -24,7 +23,7 @@ interface SaveFlags extends ClientOptions, EncryptionFlags, OverwriteFlags {
 
 const MIB = 1 << 20;
 
-export function registerSave(snapshot: Command, io: StreamingIo): void {
+export function registerSave(snapshot: Command, io: OutputIo): void {
   addClientOptions(snapshot.command("save <file>"), io)
     .description(
       "save all acknowledged writes, from a follower if there is one; compressed if the name ends in .zst; - is standard output",
@@ -71,7 +70,7 @@ const isResponse = (error: unknown): error is ConcordError =>
 async function save(
   file: string,
   options: SaveFlags,
-  io: StreamingIo,
+  io: OutputIo,
   encryption: Encryption | undefined,
 ): Promise<SavedBackup> {
   const [{ saveSnapshot }, location] = await Promise.all([
