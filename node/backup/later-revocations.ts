@@ -1,4 +1,4 @@
-/** Decides who has access after a point-in-time recovery (adr/0090). */
+/** Decides who has access after a point-in-time recovery. */
 import {
   type AccessObject,
   CERTIFICATE_USER_SETTING,

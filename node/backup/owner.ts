@@ -56,7 +56,7 @@ export interface Replacing {
 const ADVICE = "Choose another name, or replace it with --overwrite";
 
 /**
- * Writes a backup without losing the one that has its name (adr/0038). That of an unrelated cluster stops the save, and
+ * Writes a backup without losing the one that has its name. That of an unrelated cluster stops the save, and
  * one that may have writes which this cluster lacks is set aside. Credentials that may not read cannot check this, so
  * they write with a warning. A stale backup is always checked, and replaces only another stale one.
  *
