@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { readdir, readFile } from "node:fs/promises";
 import type { IncomingHttpHeaders } from "node:http";
 import { extname, join } from "node:path";
+import { gunzipSync } from "node:zlib";
 import { ConcordError } from "./errors.ts";
 import { packagePath } from "./package.ts";
 
@@ -97,11 +98,13 @@ async function readBuild(folder: string): Promise<ReadonlyMap<string, BuiltFile>
   if (!names.includes(PAGE)) throw notBuilt();
   const files = new Map<string, BuiltFile>();
   // Read sequentially, because the same thread pool writes the log.
-  for (const name of names) {
+  for (const name of new Set(names.map((each) => each.replace(/\.gz$/, "")))) {
     const type = CONTENT_TYPES[extname(name)];
     if (type === undefined) continue;
-    const plain = await readFile(join(folder, name));
     const gzipped = names.includes(`${name}.gz`) ? await readFile(join(folder, `${name}.gz`)) : undefined;
+    // To save space, the npm package has only the compressed copies of scripts and styles.
+    const plain =
+      gzipped === undefined || names.includes(name) ? await readFile(join(folder, name)) : gunzipSync(gzipped);
     const etag = `"${createHash("sha256").update(plain).digest("hex").slice(0, 32)}"`;
     files.set(name, { type, etag, plain, gzipped });
   }

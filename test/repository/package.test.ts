@@ -1,7 +1,10 @@
 import { execFileSync } from "node:child_process";
-import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { cpSync, globSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { isBuiltin } from "node:module";
+import { type AddressInfo, createServer } from "node:net";
 import { dirname, join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { runInNewContext } from "node:vm";
 import { gzipSync } from "node:zlib";
 import { minifySync } from "rolldown/utils";
@@ -11,8 +14,9 @@ import { IS_DEEP } from "../support/depth.ts";
 import { temporaryFolder } from "../support/folder.ts";
 import { buildTypes, tsc } from "./built-types.ts";
 import { FILES, ROOT, textOf } from "./documents.ts";
-import { LEVEL_BINDING, OUTSIDE } from "../../tools/build/bundle.ts";
-import { NODE_CHECK, OPTIONAL } from "../../tools/build/library.ts";
+import { LEVEL_BINDING, OPTIONAL, OUTSIDE } from "../../tools/build/bundle.ts";
+import { NODE_CHECK } from "../../tools/build/library.ts";
+import { omitUnusedDeclarations } from "../../tools/build/published-types.ts";
 
 test("the package depends only on what is not bundled, and on typebox for its types", () => {
   const { dependencies, optionalDependencies } = JSON.parse(textOf("package.json")) as Record<string, object>;
@@ -22,17 +26,42 @@ test("the package depends only on what is not bundled, and on typebox for its ty
   expect(Object.keys({ ...dependencies, ...optionalDependencies })).toEqual(expect.arrayContaining([...OUTSIDE]));
 });
 
-test("the executable loads no package that is not installed with it", () => {
-  const directory = join(ROOT, "dist/program");
-  const code = readdirSync(directory).map((name) => readFileSync(join(directory, name), "utf8"));
+/** Returns the text of each bundled file of the executable and the library. */
+const bundledCode = (): string[] =>
+  globSync(join(ROOT, "dist/{program,library}/*")).map((path) => readFileSync(path, "utf8"));
+
+test("the bundles load no package that is not installed with them", () => {
   // A call after a backtick or a bracket is text, in ajv's templates or AWS's advice. One after a dot is a method.
-  const requested = code.flatMap((text) =>
-    [...text.matchAll(/(?:(?<![`.[])(?:require|requireInstalled|import)\(|^import .* from )"([^"./][^"]*)"/gm)].map(
-      ([, name = ""]) => name,
-    ),
-  );
+  const loads = /(?:(?<![`.[\w])(?:require|requireInstalled|import)\(|^import .* from )["`]([^"`./$][^"`]*)["`]/gm;
+  const requested = bundledCode().flatMap((text) => [...text.matchAll(loads)].map(([, name = ""]) => name));
   const outside = new Set(requested.filter((name) => !isBuiltin(name) && !OPTIONAL.includes(name)));
-  expect([...outside].toSorted()).toEqual([...OUTSIDE, LEVEL_BINDING].toSorted());
+  expect([...outside].toSorted()).toEqual([...OUTSIDE, LEVEL_BINDING, "@openfeature/server-sdk"].toSorted());
+});
+
+test("a large library is bundled only once", () => {
+  // The bundler starts each module with a comment that has its path.
+  const modules = bundledCode().flatMap((text) => [
+    ...text.matchAll(/^\/\/ (.*node_modules\/(@[^/]+|[^/]+)\/.*)\n(.*)/gm),
+  ]);
+  const repeatedBytes = new Map<string, number>();
+  const seen = new Set<string>();
+  for (const [, path = "", library = "", code = ""] of modules)
+    if (seen.has(path)) repeatedBytes.set(library, (repeatedBytes.get(library) ?? 0) + code.length);
+    else seen.add(path);
+  expect(repeatedBytes.get("typebox")).toBeGreaterThan(0);
+  const large = [...repeatedBytes].filter(([library, bytes]) => library !== "typebox" && bytes > 250_000);
+  expect(large, "Add these to the libraries in tools/build/shared.ts").toEqual([]);
+});
+
+test("a stack trace names Concord's functions, and leads to a short line", () => {
+  const program = `
+    import { Concord } from ${JSON.stringify(pathToFileURL(join(ROOT, "dist/library/index.js")).href)};
+    await using store = await Concord.open({ memory: true });
+    await store.put(7, "a key is no number").catch((error) => console.log(error.stack));`;
+  const stack = execFileSync(process.execPath, ["--input-type=module", "--eval", program], { encoding: "utf8" });
+  expect(stack).toMatch(/ at (async )?Concord\.put /);
+  const [, file = "", line] = /\((file:.+):(\d+):\d+\)/.exec(stack) ?? [];
+  expect(readFileSync(new URL(file), "utf8").split("\n")[Number(line) - 1]).toMatch(/^.{0,200}ConcordError.{0,200}$/);
 });
 
 test("the library names the Node.js that it needs", () => {
@@ -46,7 +75,7 @@ const LIBRARY = join(ROOT, "dist/library");
 const builtText = (name: string): string => readFileSync(join(LIBRARY, name), "utf8");
 const minified = (name: string): string => minifySync(name, builtText(name), { module: true }).code;
 
-/** The compiler's `lib` setting already rejects the newer methods of sets and iterators. */
+/** The `lib` setting in hub/widget/tsconfig.json already rejects the newer methods of sets, maps and iterators. */
 const NEWER_THAN_BROWSERS = new RegExp(
   [
     /Promise\.(?:withResolvers|try)|(?:Object|Map)\.groupBy|Array\.fromAsync|RegExp\.escape|Error\.isError/,
@@ -107,6 +136,8 @@ const TYPED_PROGRAM = `
 import { Concord } from "concord-kv";
 import type { JsonView } from "concord-kv/client";
 import type { Connector } from "concord-kv/connector";
+import type {} from "concord-kv/chat";
+import type {} from "concord-kv/keyv";
 import { connect, type Hub } from "concord-kv/hub";
 import { History, type Message } from "concord-kv/history";
 const ports: JsonView<number> = (await Concord.open({ memory: true })).json<number>("ports/");
@@ -129,6 +160,12 @@ console.log((await history.sql("ann", "select text from messages")).rows[0].text
 await history.close();
 `;
 
+/** Returns what `du` reports on ext4, where each file and folder takes whole blocks of 4 KiB. */
+function diskBytes(folder: string): number {
+  const paths = readdirSync(folder, { recursive: true, encoding: "utf8" });
+  return paths.reduce((sum, path) => sum + Math.ceil(statSync(join(folder, path)).size / 4096) * 4096, 0);
+}
+
 describe("outside the checkout", () => {
   const directory = temporaryFolder();
   const run = (folder: string, command: string, ...argv: readonly string[]): string =>
@@ -138,14 +175,31 @@ describe("outside the checkout", () => {
       env: { ...process.env, NODE_ENV: "", CONCORD_TEST_DEPTH: "" },
     });
 
-  /** The hub reads its console and its .proto files from the package. */
+  /** The hub reads its console and its .proto files from the package, and has only the bundled libraries. */
   async function expectHubWorks(folder: string): Promise<void> {
     const argv = ["hub", "--listen=127.0.0.1:0", "--listen-grpc=127.0.0.1:0", "--log-level=error"];
-    const hub = new Child("node_modules/.bin/concord", argv, { cwd: join(directory, folder) });
+    // The exporter of traces loads its gRPC client only when it first sends.
+    let connections = 0;
+    await using collector = createServer((socket) => {
+      connections += 1;
+      socket.destroy();
+    }).listen(0, "127.0.0.1");
+    await once(collector, "listening");
+    const env = {
+      ...process.env,
+      OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${(collector.address() as AddressInfo).port}`,
+      OTEL_EXPORTER_OTLP_PROTOCOL: "grpc",
+      OTEL_TRACES_SAMPLER: "always_on",
+      OTEL_BSP_SCHEDULE_DELAY: "10",
+    };
+    const hub = new Child("node_modules/.bin/concord", argv, { cwd: join(directory, folder), env });
     const [, url] = await hub.printed(/ready at (.+)\n/);
     for (const path of ["console/", "widget.js"]) expect((await fetch(`${url}/${path}`)).status).toBe(200);
+    const plain = await fetch(`${url}/widget.js`, { headers: { "accept-encoding": "identity" } });
+    expect(await plain.text()).toContain("Concord's chat widget");
     const send = ["hub", "send", "sandbox", "ann", "Hello", "--wait", `--url=${url}`];
     expect(run(folder, "node_modules/.bin/concord", ...send)).toMatch(/sandbox:ann: (sent|read)/);
+    await expect.poll(() => connections).toBeGreaterThan(0);
     await hub.stop("SIGTERM");
   }
 
@@ -157,11 +211,14 @@ describe("outside the checkout", () => {
     expect(run(folder, "node_modules/.bin/concord", "operator", "--help")).toContain("--leader-election");
     expect(run(folder, "node_modules/.bin/concord", "cert", "ca")).toContain("ca.crt");
     expect(run(folder, "node_modules/.bin/concord", "hub", "--help")).toContain("--flush-after");
+    // This command is in the hub's program, and loads the others from the store's.
+    expect(run(folder, "node_modules/.bin/concord", "completion", "bash")).toContain("--flush-after");
     writeFileSync(join(directory, folder, "history.mjs"), HISTORY_PROGRAM);
     expect(run(folder, process.execPath, "history.mjs")).toBe("Where is Oslo?\n");
     writeFileSync(join(directory, folder, "typed.mts"), TYPED_PROGRAM);
     const types = ["--types", "node", "--typeRoots", join(ROOT, "node_modules/@types")];
-    const flags = ["--noEmit", "--strict", "--module", "nodenext", "--skipDefaultLibCheck"];
+    // An application may compile for an older language than Concord does.
+    const flags = ["--noEmit", "--strict", "--module", "nodenext", "--target", "es2022", "--skipDefaultLibCheck"];
     expect(await tsc(join(directory, folder), ...flags, ...types, "typed.mts").output()).toBe("");
     const installed = readdirSync(join(directory, folder, "node_modules")).filter((name) => !name.startsWith("."));
     expect(installed.length).toBeLessThan(20);
@@ -180,13 +237,15 @@ describe("outside the checkout", () => {
     run(folder, "npm", "install", "--no-audit", "--no-fund", "--prefer-offline", ...source);
   }
 
-  test("the package works when installed from an archive", async () => {
+  test("the package works when installed from an archive, and takes at most 30 MB", async () => {
     await buildTypes();
+    omitUnusedDeclarations();
     // npm 10 ignores `--ignore-scripts` here, and a build would replace the files that other tests are running.
     const pack = ["CONCORD_PREPARING=yes", "npm", "pack", "--silent", "--ignore-scripts", ROOT];
     const archive = run(".", "env", ...pack).trim();
     install("from-archive", join(directory, archive));
     await expectWorks("from-archive");
+    expect(diskBytes(join(directory, "from-archive/node_modules/concord-kv"))).toBeLessThanOrEqual(30 * 2 ** 20);
   });
 
   // npm installs all development dependencies and builds the package for this, which takes minutes.

@@ -1,7 +1,6 @@
 // Builds everything in dist/ except the type declarations.
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { withBuildLock } from "./build-lock.ts";
 import { buildProgram } from "./bundle.ts";
 import { buildConsole } from "./console.ts";
@@ -9,8 +8,7 @@ import { buildLibrary } from "./library.ts";
 import { licenceNotices, packageFolders, packageInfo } from "./licences.ts";
 import { buildSbom, type LockedPackages } from "./sbom.ts";
 import { copySwaggerUi } from "./swagger-ui.ts";
-
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+import { ROOT } from "./root.ts";
 
 const modules = await withBuildLock(async () =>
   [await buildProgram(), await buildLibrary(), await buildConsole(), copySwaggerUi()].flat(),

@@ -1,17 +1,21 @@
-import { rmSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { isBuiltin } from "node:module";
 import { basename, dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { build, type Plugin, type RenderedChunk } from "rolldown";
+import { build, type CodeSplittingGroup, type Plugin, type RenderedChunk } from "rolldown";
 import { withBuildLock } from "./build-lock.ts";
 import { licenceTexts, packageFolders } from "./licences.ts";
+import { minified } from "./minify.ts";
+import { ROOT } from "./root.ts";
+import { SHARED_ENTRIES, sharedEntries, sharedImports } from "./shared.ts";
+import { COMMANDS_ENTRY, commandsEntry } from "./store-commands.ts";
 
 // Bundles the executable and the library with the packages that they use. A command then loads only the few files that
 // it needs, and an install needs only the packages with native code.
 
-export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** These packages have native code, which they load from their own folders. */
 export const OUTSIDE: readonly string[] = ["classic-level", "@duckdb/node-bindings"];
+/** Applications' bundlers and test runners parse the library again, and some lack newer syntax such as `using`. */
+export const LIBRARY_TARGET = "es2023";
 /** Only a small part of these packages is used, and they do not declare that the rest may be left out. */
 const WITHOUT_SIDE_EFFECTS = /\/node_modules\/(@exodus\/bytes|@kubernetes\/client-node|@platformatic\/kafka)\//;
 /** This module loads files from the installed package, in a way that an application's bundler must not follow. */
@@ -22,7 +26,13 @@ const BUILTIN = "\0node:";
 const LAZY_SPAWN = "\0lazy-spawn";
 const CACHED = "cached:";
 
-const outside: Plugin = { name: "outside", resolveId: (id) => (OUTSIDE.includes(id) ? { id, external: true } : null) };
+// A filter spares the bundler a call into JavaScript for each of the other modules.
+const exactly = (id: string): RegExp => new RegExp(`^${id}$`);
+
+const outside: Plugin = {
+  name: "outside",
+  resolveId: { filter: { id: OUTSIDE.map(exactly) }, handler: (id) => ({ id, external: true }) },
+};
 
 /**
  * Importing a Node.js module evaluates all of its exports, and some are expensive: those of `node:http` load an unused
@@ -63,12 +73,41 @@ const quickBuiltins: Plugin = {
  */
 const followedRequires: Plugin = {
   name: "followed-requires",
-  transform(code, id) {
-    if (id.endsWith("/common/certificates/x509-library.ts") || id.endsWith("/node/query/pattern.ts"))
-      return code.replace("const require = createRequire(import.meta.url);", "");
-    if (id.includes("/@opentelemetry/otlp-grpc-exporter-base/"))
-      return code.replaceAll('__require("@grpc/grpc-js")', 'require("@grpc/grpc-js")');
-    return null;
+  transform: {
+    filter: { id: /\/(common\/certificates\/x509-library|node\/query\/pattern)\.ts$|\/otlp-grpc-exporter-base\// },
+    handler: (code, id) =>
+      id.includes("/node_modules/")
+        ? code.replaceAll("(/* @__PURE__ */ __require())(", "require(")
+        : code.replace("const require = createRequire(import.meta.url);", ""),
+  },
+};
+
+/** Bundled packages use these if they are installed. */
+export const OPTIONAL: readonly string[] = ["bufferutil", "supports-color", "utf-8-validate"];
+const REQUIRED = "\0required:";
+
+/**
+ * Replaces the `require` calls that are left in bundled CommonJS packages. They would need
+ * `createRequire(import.meta.url)`, which fails in a CommonJS bundle of an application.
+ */
+export const withoutRequire: Plugin = {
+  name: "without-require",
+  resolveId(id, _, { kind }) {
+    if (kind !== "require-call") return null;
+    if (OUTSIDE.includes(id)) return `${REQUIRED}${id}.mjs`;
+    // Each importer gets its own copy, because a shared one would become a file of its own.
+    return isBuiltin(id) || OPTIONAL.includes(id) ? `${REQUIRED}${id}#${(importCount += 1)}.cjs` : null;
+  },
+  load(id) {
+    if (!id.startsWith(REQUIRED)) return null;
+    const name = id.slice(REQUIRED.length).replace(/(#\d+)?\.[cm]js$/, "");
+    if (OUTSIDE.includes(name)) return `export { default as "module.exports" } from "${name}";`;
+    if (OPTIONAL.includes(name)) return `module.exports = {};\nthrow new Error("${name} is not part of the build");`;
+    return `module.exports = process.getBuiltinModule("node:${name.replace(/^node:/, "")}");`;
+  },
+  transform: {
+    filter: { id: /\/pino\/lib\/transport\.js$/ },
+    handler: (code) => code.replaceAll("require.main", "process.mainModule"),
   },
 };
 
@@ -78,13 +117,16 @@ export const STARTED_FILE = /new URL\(\s*"(\.\/[a-z-]+\.ts)",\s*import\.meta\.ur
 /** Makes each started file an entry of the bundle. All files of a bundle are in one folder, so the URL stays relative. */
 const startedFiles: Plugin = {
   name: "started-files",
-  transform(code, id) {
-    if (!id.startsWith(join(ROOT, "hub/"))) return null;
-    return code.replace(STARTED_FILE, (_, path: string) => {
-      const fileName = `${basename(path, ".ts")}.js`;
-      this.emitFile({ type: "chunk", id: join(dirname(id), path), fileName });
-      return `new URL("./${fileName}", import.meta.url)`;
-    });
+  transform: {
+    filter: { code: "import.meta.url" },
+    handler(code, id) {
+      if (!id.startsWith(join(ROOT, "hub/"))) return null;
+      return code.replace(STARTED_FILE, (_, path: string) => {
+        const fileName = `${basename(path, ".ts")}.js`;
+        this.emitFile({ type: "chunk", id: join(dirname(id), path), fileName });
+        return `new URL("./${fileName}", import.meta.url)`;
+      });
+    },
   },
 };
 
@@ -102,10 +144,13 @@ const cachedEntries: Plugin = {
 };
 
 /** The programs load the member from its own bundle. */
-const separateMember: Plugin = {
+export const separateMember = (folder: string): Plugin => ({
   name: "separate-member",
-  resolveId: (id) => (id === "./member-command.ts" ? { id: "./member.cjs", external: true } : null),
-};
+  resolveId: {
+    filter: { id: /^\.\/member-command\.ts$/ },
+    handler: () => ({ id: `${folder}/member.cjs`, external: true }),
+  },
+});
 
 /** Bundles the thirty JavaScript files of classic-level, and loads only its native code from the installed package. */
 const bundledLevel: Plugin = {
@@ -117,6 +162,22 @@ const bundledLevel: Plugin = {
     if (id.endsWith("/classic-level/binding.js")) return `module.exports = require("${LEVEL_BINDING}");`;
     return null;
   },
+};
+
+/**
+ * The large packages that a library imports for features that Concord does not use: Express's parsers of request bodies,
+ * and the HTTP client of the Kubernetes library, of which the operator takes only the credentials.
+ */
+const UNUSED: Readonly<Record<string, string>> = { "body-parser": "express", undici: "@kubernetes/client-node" };
+const EMPTY = "\0empty.cjs";
+
+const withoutUnusedPackages: Plugin = {
+  name: "without-unused-packages",
+  resolveId: {
+    filter: { id: Object.keys(UNUSED).map(exactly) },
+    handler: (id, importer = "") => (importer.includes(`/node_modules/${UNUSED[id]}/`) ? EMPTY : null),
+  },
+  load: { filter: { id: /^\0empty\.cjs$/ }, handler: () => "module.exports = {};" },
 };
 
 /** Fails on a relative import that does not resolve, which would otherwise fail only at run time. */
@@ -153,8 +214,9 @@ const MEMBER_GROUPS = [
 interface BundleOptions {
   /** These run before the plugins that all bundles share. */
   readonly plugins?: readonly Plugin[];
-  readonly groups?: typeof PROGRAM_GROUPS;
+  readonly groups?: CodeSplittingGroup[];
   readonly format?: "esm" | "cjs";
+  readonly target?: string;
   readonly define?: Record<string, string>;
 }
 
@@ -162,7 +224,7 @@ interface BundleOptions {
 export async function bundle(
   directory: string,
   input: Readonly<Record<string, string>>,
-  { plugins = [], groups = [], format = "esm", define = {} }: BundleOptions,
+  { plugins = [], groups = [], format = "esm", target = "node26", define = {} }: BundleOptions,
 ): Promise<string[]> {
   const extension = format === "cjs" ? "cjs" : "js";
   const { output } = await build({
@@ -172,9 +234,18 @@ export async function bundle(
     // This variant contains its WebAssembly, which the other one reads from the package's folder.
     resolve: { alias: { "@platformatic/wasm-utils": "@platformatic/wasm-utils/bundled" } },
     treeshake: { moduleSideEffects: (id) => !WITHOUT_SIDE_EFFECTS.test(id) },
-    plugins: [...plugins, outside, quickBuiltins, followedRequires, startedFiles, strictResolution],
-    // Applications' bundlers and test runners parse the library again, and some lack newer syntax such as `using`.
-    transform: { target: "es2023", define },
+    plugins: [
+      ...plugins,
+      outside,
+      withoutUnusedPackages,
+      quickBuiltins,
+      followedRequires,
+      startedFiles,
+      strictResolution,
+    ],
+    transform: { target, define },
+    // The hub's commands import some modules at once that the store's load on demand.
+    checks: { ineffectiveDynamicImport: format === "cjs" },
     output: {
       dir: join(ROOT, "dist", directory),
       format,
@@ -183,7 +254,9 @@ export async function bundle(
       entryFileNames: `[name].${extension}`,
       chunkFileNames: `[name]-[hash].${extension}`,
       codeSplitting: { groups },
-      banner: licencesIn,
+      postBanner: licencesIn,
+      // Even the default, which only removes dead code, would join statements across the modules of `minified`.
+      minify: false,
       // One character beyond ASCII makes Node.js convert the whole file to UTF-16 and back at each start.
       charset: "ascii",
       comments: { jsdoc: false },
@@ -200,21 +273,27 @@ export async function buildProgram(): Promise<string[]> {
   clean("program");
   for (const name of ["node", "operator"])
     await bundle("program", { [name]: CACHED + name }, { plugins: [cachedEntries] });
+  const shared = await bundle("program", SHARED_ENTRIES, {
+    plugins: [sharedEntries(), withoutRequire, minified],
+    format: "cjs",
+    target: LIBRARY_TARGET,
+  });
   const member = await bundle(
     "program",
     { member: "node/member-command.ts" },
-    { plugins: [bundledLevel], groups: MEMBER_GROUPS, format: "cjs" },
+    { plugins: [sharedImports(".", "cjs"), bundledLevel, minified], groups: MEMBER_GROUPS, format: "cjs" },
   );
-  const options = { plugins: [separateMember], groups: PROGRAM_GROUPS };
   const store = await bundle(
     "program",
-    { node: "node/main.ts", operator: "operator/main.ts" },
-    { ...options, format: "cjs" },
+    { node: "node/main.ts", operator: "operator/main.ts", commands: COMMANDS_ENTRY },
+    {
+      plugins: [sharedImports(".", "cjs"), separateMember("."), commandsEntry, minified],
+      groups: PROGRAM_GROUPS,
+      format: "cjs",
+    },
   );
-  // In one bundle with the hub, the store's commands would be split into more files, and would start slower.
-  // With `esbuildDetection`, undici leaves out its experimental second parser, as it does in Node.js.
-  const hub = await bundle("program", { hub: "hub/main.ts" }, { ...options, define: { esbuildDetection: "1" } });
-  return [...member, ...store, ...hub];
+  writeFileSync(join(ROOT, "dist/program/hub.js"), 'export { main } from "../library/hub-program.js";\n');
+  return [...shared, ...member, ...store];
 }
 
 if (import.meta.main) await withBuildLock(buildProgram);

@@ -1,10 +1,12 @@
-// Builds the package concord-client in dist/concord-client/. It needs the declarations of `build:types`.
+// Builds the package concord-client in dist/concord-client/. It needs the declarations of `build:types`, and also
+// chooses those that the package concord-kv contains.
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { ROOT } from "./bundle.ts";
 import { bundleDeclarations } from "./declarations.ts";
 import { buildExports } from "./library.ts";
 import { licenceNotices, packageFolders } from "./licences.ts";
+import { omitUnusedDeclarations } from "./published-types.ts";
+import { ROOT } from "./root.ts";
 
 const DIRECTORY = "concord-client";
 const TYPES = {
@@ -46,3 +48,4 @@ writeFileSync(output("package.json"), `${JSON.stringify(manifest(), null, 2)}\n`
 writeFileSync(output("THIRD-PARTY-NOTICES.txt"), licenceNotices(packageFolders(modules)));
 copyFileSync(join(ROOT, "LICENSE"), output("LICENSE"));
 copyFileSync(join(ROOT, "tools/build/client-readme.md"), output("README.md"));
+omitUnusedDeclarations();

@@ -1,15 +1,14 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { build, type Plugin } from "vite";
 import { withBuildLock } from "./build-lock.ts";
 import { licenceTexts, packageFolders } from "./licences.ts";
 import { buildWidget, MARKDOWN_ALIASES } from "./widget.ts";
+import { ROOT } from "./root.ts";
 
 // Builds the store's and the hub's console, each as one flat folder with a compressed copy of each file.
 
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 export const CONSOLE_FILES = join(ROOT, "dist/console");
 
 /** These are the first versions with `light-dark()`, which all colours use. */

@@ -4,7 +4,7 @@ import { isBuiltin } from "node:module";
 import { join } from "node:path";
 import { build, type Plugin } from "rolldown";
 import { dts } from "rolldown-plugin-dts";
-import { ROOT } from "./bundle.ts";
+import { ROOT } from "./root.ts";
 
 /** Matches the namespaces of typebox that have the name of a type parameter, where they are imported, exported or used. */
 const NAMESPACES = /\b(Extends)?Result(?=\.T\w|(?:[ ,][^\n=]*)? from ["'])/g;

@@ -1,11 +1,14 @@
 // Builds the package's exports. Unlike the executable, they also run on other runtimes and inside applications'
 // bundles: see node/adr/0057. Their types come from `build:types`.
-import { isBuiltin } from "node:module";
 import { join } from "node:path";
 import { build, type Plugin } from "rolldown";
 import { withBuildLock } from "./build-lock.ts";
-import { bundle, clean, licencesIn, OUTSIDE, ROOT } from "./bundle.ts";
+import { bundle, clean, LIBRARY_TARGET, licencesIn, separateMember, withoutRequire } from "./bundle.ts";
 import { packageInfo } from "./licences.ts";
+import { minified } from "./minify.ts";
+import { ROOT } from "./root.ts";
+import { sharedImports } from "./shared.ts";
+import { separateCommands } from "./store-commands.ts";
 
 const CLIENTS = {
   client: "node/client/index.ts",
@@ -13,31 +16,32 @@ const CLIENTS = {
   keyv: "node/adapters/keyv.ts",
   openfeature: "node/adapters/openfeature.ts",
 };
-const EMBEDDED = { index: "node/index.ts", history: "hub/history/index.ts" };
+/** The hub's program consists largely of the embedded store and history, so it shares their files. */
+const SERVERS = { index: "node/index.ts", history: "hub/history/index.ts", "hub-program": "hub/main.ts" };
 
-/** Bundled packages use these if they are installed. */
-export const OPTIONAL: readonly string[] = ["bufferutil", "supports-color", "utf-8-validate"];
-const REQUIRED = "\0required:";
-
-/**
- * Replaces the `require` calls that are left in bundled CommonJS packages. They would need
- * `createRequire(import.meta.url)`, which fails in a CommonJS bundle of an application.
- */
-const withoutRequire: Plugin = {
-  name: "without-require",
-  resolveId(id, _, { kind }) {
-    if (kind !== "require-call") return null;
-    if (OUTSIDE.includes(id)) return `${REQUIRED}${id}.mjs`;
-    return isBuiltin(id) || OPTIONAL.includes(id) ? `${REQUIRED}${id}.cjs` : null;
-  },
-  load(id) {
-    if (!id.startsWith(REQUIRED)) return null;
-    const name = id.slice(REQUIRED.length, id.lastIndexOf("."));
-    if (OUTSIDE.includes(name)) return `export { default as "module.exports" } from "${name}";`;
-    if (OPTIONAL.includes(name)) return `module.exports = {};\nthrow new Error("${name} is not part of the build");`;
-    return `module.exports = process.getBuiltinModule("node:${name.replace(/^node:/, "")}");`;
-  },
-};
+/** Nearly every entry needs these small modules and their imports. */
+const BASICS = [
+  "common/assert.ts",
+  "common/base64.ts",
+  "common/certificates/tls-failure.ts",
+  "common/concurrency.ts",
+  "common/in-flight.ts",
+  "common/rejections.ts",
+  "common/text/file-text.ts",
+  "common/text/truncate.ts",
+  "common/timers.ts",
+  "node/client/client-tls.ts",
+  "node/client/credentials.ts",
+  "node/client/store/checks.ts",
+  "node/client/store/warnings.ts",
+  "node/contract/rest-limits.ts",
+  "helpers/esm/usingCtx.js",
+];
+/** Each file adds about 0.5 ms to a start, and by default the bundler gives most of these modules a file of their own. */
+const GROUPS = [
+  { name: "basics", test: (id: string) => BASICS.some((path) => id.endsWith(`/${path}`)), priority: 1 },
+  { name: "message-model", test: /\/hub\/history\/(model\/(author|row|size|parts\/chunks)|client\/transcript)\.ts$/ },
+];
 
 /** The provider must use the application's own copy of OpenFeature's SDK. */
 const peers: Plugin = {
@@ -145,20 +149,37 @@ async function bundleForBrowsers(directory: string, input: string, name: string)
   return output.flatMap((chunk) => (chunk.type === "chunk" ? chunk.moduleIds : []));
 }
 
-/** Builds the clients and further exports into a folder of `dist/`, and returns the modules in them. */
-export async function buildExports(directory: string, further: Record<string, string> = {}): Promise<string[]> {
+/** Builds the clients and further entries into a folder of `dist/`, and returns the modules in them. */
+export async function buildExports(
+  directory: string,
+  further: Record<string, string> = {},
+  plugins: readonly Plugin[] = [],
+): Promise<string[]> {
   clean(directory);
-  const define = { BUILT_VERSION: JSON.stringify(packageInfo(ROOT).version) };
+  // With `esbuildDetection`, undici leaves out its experimental second parser, as it does in Node.js.
+  const define = { BUILT_VERSION: JSON.stringify(packageInfo(ROOT).version), esbuildDetection: "1" };
   // The exports share their files, so that each class exists once and `instanceof` works across them.
   const modules = await bundle(
     directory,
     { ...CLIENTS, ...further },
-    { plugins: [peers, withoutRequire, runtimeChecks], define },
+    {
+      plugins: [peers, ...plugins, withoutRequire, runtimeChecks],
+      groups: GROUPS,
+      target: LIBRARY_TARGET,
+      define,
+    },
   );
   const client = await bundleForBrowsers(directory, "hub/client/browser.ts", "hub.browser.js");
   return [...modules, ...client, ...(await bundleForBrowsers(directory, "hub/chat/index.ts", "chat.js"))];
 }
 
-export const buildLibrary = (): Promise<string[]> => buildExports("library", EMBEDDED);
+/** Builds the library and the hub's program. Both load some parts from the files of `buildProgram`. */
+export const buildLibrary = (): Promise<string[]> =>
+  buildExports("library", SERVERS, [
+    separateMember("../program"),
+    separateCommands,
+    sharedImports("../program", "esm"),
+    minified,
+  ]);
 
 if (import.meta.main) await withBuildLock(buildLibrary);

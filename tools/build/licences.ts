@@ -17,16 +17,21 @@ export function packageFolders(moduleIds: readonly string[]): string[] {
   return [...new Set(folders)].sort();
 }
 
-/** Returns each package's licence and notice files, which must accompany a copy of its code. */
+/** Returns the licence and notice files that must accompany a copy of the packages' code. Equal texts appear once. */
 export function licenceTexts(folders: readonly string[]): string[] {
-  return folders.map((folder) => {
-    const { name, version, license } = packageInfo(folder);
-    const texts = readdirSync(folder, { withFileTypes: true })
-      .filter((entry) => entry.isFile() && /^(licen[cs]e|notice)/i.test(entry.name))
-      .map((entry) => readFileSync(join(folder, entry.name), "utf8").trim());
-    return [`Includes ${name} ${version} (${license ?? "see below"})`, ...texts].join("\n\n");
+  return [...Map.groupBy(folders, licenceText)].map(([text, sharing]) => {
+    const titles = sharing
+      .map(packageInfo)
+      .map(({ name, version, license }) => `Includes ${name} ${version} (${license ?? "see below"})`);
+    return `${titles.join("\n")}\n\n${text}`.trim();
   });
 }
+
+const licenceText = (folder: string): string =>
+  readdirSync(folder, { withFileTypes: true })
+    .filter((entry) => entry.isFile() && /^(licen[cs]e|notice)/i.test(entry.name))
+    .map((entry) => readFileSync(join(folder, entry.name), "utf8").trim())
+    .join("\n\n");
 
 /** Returns the text of THIRD-PARTY-NOTICES.txt. */
 export function licenceNotices(folders: readonly string[]): string {

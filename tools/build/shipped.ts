@@ -1,13 +1,13 @@
 // The files that the image and the archives take from a built checkout. Each adds Node.js and the native packages.
 import { cpSync, globSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { ROOT } from "./root.ts";
 
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const SHIPPED: readonly string[] = [
   "package.json",
   "LICENSE",
   "dist/program",
+  "dist/library",
   "dist/console",
   "dist/hub-console",
   "dist/swagger-ui",

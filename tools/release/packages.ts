@@ -1,7 +1,8 @@
 // Installs Node.js and the native packages for any platform. npm checks each download against its pinned hash.
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { OUTSIDE, ROOT } from "../build/bundle.ts";
+import { OUTSIDE } from "../build/bundle.ts";
+import { ROOT } from "../build/root.ts";
 import type { Platform } from "./platforms.ts";
 import { run } from "./run.ts";
 
