@@ -109,7 +109,7 @@ describe.skipIf(THIS_PLATFORM?.os !== "linux")("the archive, read-only and in a 
     expect(output).toBe(`/usr/bin/concord\n${VERSION}\n`);
   });
 
-  test.each(["runtime/node", "dist/program/sql-process.js", "node_modules/@duckdb/*/libduckdb.so"])(
+  test.each(["runtime/node", "dist/library/sql-process.js", "node_modules/@duckdb/*/libduckdb.so"])(
     "says in one sentence that %s is missing",
     async (pattern) => {
       const [path = ""] = globSync(pattern, { cwd: root }).map((each) => join(root, each));
