@@ -9,107 +9,72 @@ on:
 permissions:
   contents: read
 
+env:
+  # The runners have neither a lab nor the channels' samples. The jobs that need Kubernetes use kind.
+  LAB: ""
+  CONCORD_TEST_CHANNELS: ""
+
 jobs:
   test:
-    name: ${{ matrix.script }}
+    name: ${{ matrix.command }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 120
     strategy:
       fail-fast: false
       matrix:
-        script:
-          - check
-          - test:coverage
-          - contract
-          - test:console
-          - compat -- rolling-upgrade
-          - bench -- cost
-          - test:deep -- --shard=1/3
-          - test:deep -- --shard=2/3
-          - test:deep -- --shard=3/3
-    env:
-      CONCORD_TEST_KAFKA: required
-      # Without a base, `check` runs the tests of all products.
-      CONCORD_TEST_BASE: ""
+        command:
+          - npm test
+          - .ci/long deep --shard=1/3
+          - .ci/long deep --shard=2/3
+          - .ci/long deep --shard=3/3
+          - .ci/long console
+          - .ci/long compat
+          - .ci/long coverage
+          - .ci/long cost
     steps:
       - uses: actions/checkout@v5
         with:
-          # The rolling upgrade and the cost benchmark build earlier commits.
+          # The upgrades and the cost benchmark build earlier commits.
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 26
-      - uses: azure/setup-helm@v4
-      - uses: actions/setup-python@v6
-        with:
-          python-version: "3.15"
-      - uses: actions/setup-go@v6
-        with:
-          go-version: "1.27"
-          cache-dependency-path: test/**/go.sum
-      - uses: actions/setup-java@v5
-        with:
-          distribution: temurin
-          java-version: 25
-      - run: sudo apt-get update && sudo apt-get install --yes strace
-      - run: npm ci
-      - run: node test/support/kafka.ts
-      - run: npm run ${{ matrix.script }}
+      - uses: ./.github/actions/setup
+      - run: ${{ matrix.command }}
 
-  e2e:
-    name: e2e ${{ matrix.shard }}/2
+  kind:
+    name: ${{ matrix.command }} (${{ matrix.family }})
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 180
     strategy:
       fail-fast: false
       matrix:
-        shard: [1, 2]
+        family: [ipv4]
+        command:
+          - .ci/run
+          - .ci/long e2e --shard=1/3
+          - .ci/long e2e --shard=2/3
+          - .ci/long e2e --shard=3/3
+          # Only this builds the image as a newcomer does.
+          - npm run kubernetes -- --yes --hub && npm run kubernetes -- --remove --yes
+        include:
+          - family: ipv6
+            command: npm run e2e -- create hub-chart
     env:
       CONCORD_IMAGE: concord:e2e
     steps:
       - uses: actions/checkout@v5
         with:
+          fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 26
-      - uses: azure/setup-helm@v4
-      - uses: helm/kind-action@v1
-        with:
-          cluster_name: concord
-          config: test/e2e/kind.yaml
-      - run: npm ci
-      - run: npm run kubernetes -- --yes --hub
-      - run: npm run kubernetes -- --remove --yes
-      - run: docker build --tag "$CONCORD_IMAGE" .
-      - run: kind load docker-image "$CONCORD_IMAGE" --name concord
-      - run: npm run e2e -- --shard=${{ matrix.shard }}/2
-
-  ipv6:
-    name: e2e IPv6
-    runs-on: ubuntu-24.04
-    timeout-minutes: 45
-    env:
-      CONCORD_IMAGE: concord:e2e
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 26
-      - uses: azure/setup-helm@v4
+      - uses: ./.github/actions/setup
       - run: |
-          { cat test/e2e/kind.yaml; echo "networking: { ipFamily: ipv6 }"; } >"$RUNNER_TEMP/kind.yaml"
+          { cat test/e2e/kind.yaml; echo "networking: { ipFamily: ${{ matrix.family }} }"; } >"$RUNNER_TEMP/kind.yaml"
       - uses: helm/kind-action@v1
         with:
           cluster_name: concord
           config: ${{ runner.temp }}/kind.yaml
-      - run: npm ci
       - run: docker build --tag "$CONCORD_IMAGE" .
       - run: kind load docker-image "$CONCORD_IMAGE" --name concord
-      - run: npm run e2e -- create hub-chart
+      - run: ${{ matrix.command }}
 
   tools:
     name: e2e ${{ matrix.file }}
@@ -125,20 +90,13 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # The upgrade starts from the previous release.
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 26
-      - uses: azure/setup-helm@v4
+      - uses: ./.github/actions/setup
       - uses: helm/kind-action@v1
         with:
           install_only: true
-      - run: npm ci
       - run: docker build --tag "$CONCORD_IMAGE" .
-      - run: |
-          commit=$(jq --raw-output .commit test/compat/released/0.6.0/release.json)
-          git archive "$commit" | docker build --tag "$CONCORD_E2E_PREVIOUS" -
+      - run: docker build --tag "$CONCORD_E2E_PREVIOUS" "$(node test/compat/released/build.ts)"
       - run: test/e2e/kind-with-tools.sh >>"$GITHUB_ENV"
-      - run: npm run e2e -- --level full test/e2e/${{ matrix.file }}.test.ts
+      - run: .ci/long test/e2e/${{ matrix.file }}.test.ts

@@ -9,7 +9,7 @@ const VITEST = [
   "run",
   "--config=tools/test/vitest.config.ts",
   "--configLoader=native",
-  "--project=hub",
+  "--project=main",
   "--reporter=tap-flat",
   "--bail=1",
 ];

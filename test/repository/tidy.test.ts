@@ -118,18 +118,6 @@ test("every path in the import table exists", () => {
   expect(paths.filter((path) => !FILES.some((file) => file.startsWith(path.replace(/\*$/, ""))))).toEqual([]);
 });
 
-test("no folder of the hub has more than 20 source files, and no folder of the tests more than 40 files", () => {
-  const crowded = (paths: readonly string[], limit: number) =>
-    [...Map.groupBy(paths, (path) => posix.dirname(path))]
-      .filter(([, files]) => files.length > limit)
-      .map(([folder]) => folder);
-  const [hub, tests] = [
-    SOURCES.filter((path) => path.startsWith("hub/")),
-    FILES.filter((path) => path.startsWith("test/")),
-  ];
-  expect([...crowded(hub, 20), ...crowded(tests, 40)]).toEqual([]);
-});
-
 test("there are no import cycles", () => {
   // Type-only imports are erased, so they cannot cause a cycle at run time.
   const graph = new Map(

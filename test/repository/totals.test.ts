@@ -41,14 +41,14 @@ test("what could not run is listed once for each prerequisite, before the totals
 
 describe(".ci/run in a clone that has nothing beside it", () => {
   const clone = join(temporaryFolder(), "clone");
-  for (const path of [".ci/run", "tools/test/totals.ts"]) cpSync(join(ROOT, path), join(clone, path));
+  for (const path of [".ci", "tools/test/totals.ts"]) cpSync(join(ROOT, path), join(clone, path), { recursive: true });
   const PATH = [dirname(process.execPath), process.env["PATH"]].join(delimiter);
   const run = (env: NodeJS.ProcessEnv, ...steps: string[]): Promise<Exit> =>
     new Child("bash", [".ci/run", ...steps], { cwd: clone, env: { PATH, ...env } }).exited;
 
   test.for([{}, { CI: "true", LAB: "" }])("lists the steps that need the lab, with %j", async (env) => {
-    const { status, out } = await run(env, "image", "e2e");
-    expect(out).toMatch(/\nnot run: step image, step e2e\n {2}Set LAB .*\n\n0 passed, 0 failed, 2 skipped\n$/);
+    const { status, out } = await run(env, "kubernetes");
+    expect(out).toMatch(/\nnot run: step kubernetes\n {2}Set LAB .*\n\n0 passed, 0 failed, 1 skipped\n$/);
     expect(status).toBe(0);
   });
 

@@ -1,4 +1,5 @@
 import { defineConfig } from "vitest/config";
+import { LONG_SUITES } from "./suites.ts";
 import { SHARED } from "./vitest.config.ts";
 
 /** These need other software, and take minutes each: earlier releases, etcd's own suite, other runtimes, and Caddy. */
@@ -13,7 +14,7 @@ export default defineConfig({
     projects: [
       {
         extends: true,
-        test: { name: "clients", include: ["test/compat/*.test.ts"], exclude: RELEASE, sequence: { groupOrder: 1 } },
+        test: { name: "clients", include: LONG_SUITES.compat(), exclude: RELEASE, sequence: { groupOrder: 1 } },
       },
       // These count failed and repeated requests, or have etcd's deadlines, so they must not stall each other's servers.
       { extends: true, test: { name: "release", include: RELEASE, maxWorkers: 1, sequence: { groupOrder: 2 } } },

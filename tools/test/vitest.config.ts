@@ -3,14 +3,10 @@ import { join } from "node:path";
 import { defineConfig, type ViteUserConfig } from "vitest/config";
 import { parseCLI } from "vitest/node";
 import { POLL } from "../../test/support/wait.ts";
-import { changedFiles, changedProducts } from "./changes.ts";
-import { LEFT_OUT } from "./groups.ts";
-import { PRODUCTS, type Project, projectOf, ROOT, testFiles } from "./projects.ts";
+import { matching, ordinaryTests, QUICK, ROOT } from "./suites.ts";
 
 /** These run last. One checks the requests that other tests recorded, and the other needs the cores for its faults. */
 const LAST = ["test/operator/rbac.test.ts", "test/hub/chaos/chaos.test.ts"];
-/** These have their own commands. */
-const ELSEWHERE = /^test\/(e2e|compat|console\/journeys)\//;
 const tool = (name: string): string => new URL(name, import.meta.url).pathname;
 
 /**
@@ -68,32 +64,15 @@ export const SHARED = {
   globalSetup: [tool("fresh-program.ts"), tool("run-folders.ts")],
 } satisfies ViteUserConfig["test"];
 
-/** Returns the ordinary test files of a project. */
-export const testsOf = (project: Project): string[] =>
-  testFiles().filter((path) => !ELSEWHERE.test(path) && projectOf(path) === project);
-
-// By default, this runs the quick tests. `--mode=changed` runs every test of what has changed, and `--mode=all` the
-// tests of all products.
+// By default, this runs the quick tests. `--mode=all` runs all ordinary tests, and a path selects among those.
 export default defineConfig(({ mode }) => {
   const namesFiles = parseCLI(["vitest", ...process.argv.slice(2)]).filter.length > 0;
-  const exclude = mode === "all" || mode === "changed" || namesFiles ? [] : [...LEFT_OUT];
-  const names: Project[] = [...(mode === "changed" ? changedProducts(changedFiles()) : PRODUCTS), "shared"];
-  if (mode === "changed") console.log(`Running all tests of: ${names.join(", ")}`);
+  const files = mode === "all" || namesFiles ? ordinaryTests() : matching(...QUICK);
+  const { first = [], last = [] } = Object.groupBy(files, (path) => (LAST.includes(path) ? "last" : "first"));
   // With order 0 and a single worker, vitest would run a group after all others.
-  const project = (name: string, include: string[], groupOrder: number) => ({
-    extends: true as const,
-    test: { name, include, exclude, sequence: { groupOrder } },
-  });
-  const last = LAST.filter((path) => names.includes(projectOf(path)));
   const projects = [
-    ...names.map((name) =>
-      project(
-        name,
-        testsOf(name).filter((path) => !last.includes(path)),
-        1,
-      ),
-    ),
-    project("last", last, 2),
+    { extends: true as const, test: { name: "main", include: first, sequence: { groupOrder: 1 } } },
+    { extends: true as const, test: { name: "last", include: last, sequence: { groupOrder: 2 } } },
   ];
   // Ordinary tests wait more than the long sizes do. With one extra worker, a third of two cores would stay idle.
   return { test: { ...SHARED, maxWorkers: availableParallelism() + 2, projects } };

@@ -1,5 +1,6 @@
 import { defineConfig } from "vitest/config";
-import { SHARED, SLOW_TIMEOUT_MS, testsOf } from "./vitest.config.ts";
+import { matching } from "./suites.ts";
+import { SHARED, SLOW_TIMEOUT_MS } from "./vitest.config.ts";
 
 const FOLDERS = ["history", "delivery", "connectors"].map((name) => `hub/${name}/**/*.ts`);
 
@@ -7,7 +8,7 @@ const FOLDERS = ["history", "delivery", "connectors"].map((name) => `hub/${name}
 export default defineConfig({
   test: {
     ...SHARED,
-    include: testsOf("hub"),
+    include: matching("hub/**", "test/hub/**", "test/support/hub/**"),
     testTimeout: SLOW_TIMEOUT_MS,
     // V8 reports less precisely for code from the cache.
     env: { ...SHARED.env, NODE_DISABLE_COMPILE_CACHE: "1" },

@@ -1,6 +1,5 @@
 import { defineConfig } from "vitest/config";
-import { longTestFiles } from "./long-tests.ts";
-import { PartSequencer } from "./shards.ts";
+import { LONG_SUITES } from "./suites.ts";
 import { SHARED, SLOW_TIMEOUT_MS } from "./vitest.config.ts";
 
 /** Its checks excuse a duplicate only near a fault, and other tests on the same cores would stall its servers. */
@@ -13,12 +12,14 @@ export default defineConfig({
     isolate: true,
     testTimeout: SLOW_TIMEOUT_MS,
     env: { ...SHARED.env, CONCORD_TEST_DEPTH: "deep" },
-    sequence: { sequencer: PartSequencer },
-    setupFiles: [...SHARED.setupFiles, new URL("shard-setup.ts", import.meta.url).pathname],
     projects: [
       {
         extends: true,
-        test: { name: "all", include: longTestFiles().filter((path) => path !== ALONE), sequence: { groupOrder: 1 } },
+        test: {
+          name: "all",
+          include: LONG_SUITES.deep().filter((path) => path !== ALONE),
+          sequence: { groupOrder: 1 },
+        },
       },
       { extends: true, test: { name: "alone", include: [ALONE], sequence: { groupOrder: 2 } } },
     ],

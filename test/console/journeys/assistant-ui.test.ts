@@ -40,64 +40,68 @@ async function expectAccessible(page: Page): Promise<void> {
   }
 }
 
-test("one command starts the page, whose thread and list follow on a phone and outlast a reload", async () => {
-  const [port, hubPort] = [await freePort(), await freePort()];
-  const flags = ["--assistant-ui", `--port=${port}`, `--hub-port=${hubPort}`, `--data-dir=${temporaryFolder()}`];
-  const env = { ...process.env, MODEL_URL: undefined, no_proxy: "127.0.0.1" };
-  const example = Child.node(["examples/start.ts", ...flags], { cwd: ROOT, env });
-  // SIGKILL would leave the hub and the bot running.
-  onTestFinished(async () => {
-    await example.stop("SIGTERM");
-  });
-  await example.printed(/Assistant: /);
-  const [page, phone] = [
-    await (await newProfile()).context.newPage(),
-    await (await newProfile(PHONE)).context.newPage(),
-  ];
-  for (const each of [page, phone]) {
-    await each.addInitScript("window.confirm = () => true");
-    await each.goto(`http://127.0.0.1:${port}`);
-    await each.getByLabel("Your name").fill("Ann");
-    await button(each, "Sign in").click();
-  }
+test(
+  "one command starts the page, whose thread and list follow on a phone and outlast a reload",
+  { tags: "main" },
+  async () => {
+    const [port, hubPort] = [await freePort(), await freePort()];
+    const flags = ["--assistant-ui", `--port=${port}`, `--hub-port=${hubPort}`, `--data-dir=${temporaryFolder()}`];
+    const env = { ...process.env, MODEL_URL: undefined, no_proxy: "127.0.0.1" };
+    const example = Child.node(["examples/start.ts", ...flags], { cwd: ROOT, env });
+    // SIGKILL would leave the hub and the bot running.
+    onTestFinished(async () => {
+      await example.stop("SIGTERM");
+    });
+    await example.printed(/Assistant: /);
+    const [page, phone] = [
+      await (await newProfile()).context.newPage(),
+      await (await newProfile(PHONE)).context.newPage(),
+    ];
+    for (const each of [page, phone]) {
+      await each.addInitScript("window.confirm = () => true");
+      await each.goto(`http://127.0.0.1:${port}`);
+      await each.getByLabel("Your name").fill("Ann");
+      await button(each, "Sign in").click();
+    }
 
-  await say(page, "Hello");
-  await shows(page, ["Hello", answer("Hello", 1)]);
-  await button(phone, "Chats").click();
-  await button(phone, "Hello").waitFor();
-  await expectAccessible(phone);
-  await button(phone, "Hello").click();
-  await shows(phone, ["Hello", answer("Hello", 1)]);
-  await phone.getByLabel("Message", { exact: true }).fill("Fail, please");
-  await button(phone, "Send").click();
-  const failed = ["Hello", answer("Hello", 1), "Fail, please", "The assistant could not answer. Try again"];
-  for (const each of [page, phone]) await shows(each, failed);
-  await page.reload();
-  await shows(page, failed);
-  await expectAccessible(page);
-  await expectAccessible(phone);
+    await say(page, "Hello");
+    await shows(page, ["Hello", answer("Hello", 1)]);
+    await button(phone, "Chats").click();
+    await button(phone, "Hello").waitFor();
+    await expectAccessible(phone);
+    await button(phone, "Hello").click();
+    await shows(phone, ["Hello", answer("Hello", 1)]);
+    await phone.getByLabel("Message", { exact: true }).fill("Fail, please");
+    await button(phone, "Send").click();
+    const failed = ["Hello", answer("Hello", 1), "Fail, please", "The assistant could not answer. Try again"];
+    for (const each of [page, phone]) await shows(each, failed);
+    await page.reload();
+    await shows(page, failed);
+    await expectAccessible(page);
+    await expectAccessible(phone);
 
-  await button(page, "New chat").click();
-  await shows(page, []);
-  await say(page, "I want a refund");
-  await button(page, "Approve").click();
-  await sees(log(page), "Order 1042 is refunded");
-  await page.getByRole("button", { name: "Stop", disabled: true }).waitFor();
-  await say(page, "A story");
-  await sees(log(page), "On day 2,");
-  await button(page, "Stop").click();
-  await page.reload();
-  await sees(log(page), /On day 2,(?!.*day 30).*Stopped/s);
+    await button(page, "New chat").click();
+    await shows(page, []);
+    await say(page, "I want a refund");
+    await button(page, "Approve").click();
+    await sees(log(page), "Order 1042 is refunded");
+    await page.getByRole("button", { name: "Stop", disabled: true }).waitFor();
+    await say(page, "A story");
+    await sees(log(page), "On day 2,");
+    await button(page, "Stop").click();
+    await page.reload();
+    await sees(log(page), /On day 2,(?!.*day 30).*Stopped/s);
 
-  await button(phone, "Chats").click();
-  await sees(phone.getByRole("navigation"), /I want a refund.*Hello/s);
-  await button(phone, "Archive").first().click();
-  await sees(page.getByRole("navigation"), /Hello.*I want a refund\s+Restore/s);
-  await expectAccessible(page);
-  await button(phone, "Delete").last().click();
-  await button(page, "I want a refund").waitFor({ state: "detached" });
-  await shows(page, []);
-});
+    await button(phone, "Chats").click();
+    await sees(phone.getByRole("navigation"), /I want a refund.*Hello/s);
+    await button(phone, "Archive").first().click();
+    await sees(page.getByRole("navigation"), /Hello.*I want a refund\s+Restore/s);
+    await expectAccessible(page);
+    await button(phone, "Delete").last().click();
+    await button(page, "I want a refund").waitFor({ state: "detached" });
+    await shows(page, []);
+  },
+);
 
 test("the branch picker shows the stored versions, the next question keeps the chosen one, and a draft is kept", async () => {
   const { tab, hub, bot } = await startAssistant("assistant-ui.tsx");

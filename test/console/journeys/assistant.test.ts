@@ -69,24 +69,28 @@ test("an answer resumes after a reload, stops from another device, and outlasts 
   for (const page of [first, phone]) await expectAccessible(page);
 });
 
-test("a user approves a refund on another device, gets its source, rates it, and picks a model", async () => {
-  const { tab } = await startAssistant();
-  const page = await tab(await newProfile(), "Ann", "#trip");
-  const phone = await tab(await newProfile(PHONE), "Ann", "#trip");
+test(
+  "a user approves a refund on another device, gets its source, rates it, and picks a model",
+  { tags: "main" },
+  async () => {
+    const { tab } = await startAssistant();
+    const page = await tab(await newProfile(), "Ann", "#trip");
+    const phone = await tab(await newProfile(PHONE), "Ann", "#trip");
 
-  await say(page, "I want a refund");
-  for (const each of [page, phone]) await answered(each, 'Allow refund with {"order":1042}?');
-  await expectAccessible(phone);
-  await button(phone, "Approve").click();
-  for (const each of [page, phone]) await answered(each, /Tool: refund.*Refund policy.*Order 1042 is refunded/s);
-  expect(await texts(page)).toHaveLength(3);
+    await say(page, "I want a refund");
+    for (const each of [page, phone]) await answered(each, 'Allow refund with {"order":1042}?');
+    await expectAccessible(phone);
+    await button(phone, "Approve").click();
+    for (const each of [page, phone]) await answered(each, /Tool: refund.*Refund policy.*Order 1042 is refunded/s);
+    expect(await texts(page)).toHaveLength(3);
 
-  await button(page, "Not helpful").last().click();
-  await phone.getByRole("button", { name: "Not helpful", pressed: true }).waitFor();
-  await page.getByLabel("Model").selectOption("large");
-  await say(page, "Thanks");
-  await answered(page, "of a scripted model called large");
-});
+    await button(page, "Not helpful").last().click();
+    await phone.getByRole("button", { name: "Not helpful", pressed: true }).waitFor();
+    await page.getByLabel("Model").selectOption("large");
+    await say(page, "Thanks");
+    await answered(page, "of a scripted model called large");
+  },
+);
 
 test("a user edits, attaches, renames, pins, searches, archives and deletes, and another device follows", async () => {
   const { tab } = await startAssistant();

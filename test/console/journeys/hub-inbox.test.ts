@@ -62,72 +62,76 @@ test("hub: the inbox shows new customers first, ignores a campaign, and finds na
   await expect.poll(() => main(page).textContent()).not.toMatch(/Müller|parcel/);
 });
 
-test("hub: an agent plays files, replies by keyboard, follows a failure to a template, and cancels a reminder", async () => {
-  await using mock = await new MockWhatsApp().start();
-  mock.templates.push(mockTemplate("refund", "Hi {{name}}, we owe you {{amount}}."));
-  await using hub = await hubWithService();
-  const shop = await addShop(hub, mock);
-  const page = await signedIn(hub, "#/conversations");
-  const svg = Buffer.from(`<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9" onload="alert(1)"/>`);
-  for (const file of [
-    shop.file("image", "drawing.svg", "image/svg+xml", svg),
-    shop.file("image", "disguised.png", "image/png", svg),
-    shop.file("image", "lamp.jpg", "image/jpeg", await photo(page)),
-    shop.file("audio", "note.wav", "audio/wav", voiceNote(2)),
-  ])
-    await shop.write(ANN, "Ann", file);
-  await button(page, "Preferences").click();
-  await field(page, "Your name").fill("Maria");
-  await button(page, "Done").click();
-  await field(page, "Search").fill("ann");
-  await rows(page).press("Enter");
-  const shown = () =>
-    log(page)
-      .locator("img, audio")
-      .evaluateAll((all) =>
-        all.map((each) => (each as HTMLImageElement).naturalWidth || (each as HTMLAudioElement).duration),
-      );
-  await expect.poll(shown).toEqual([480, 2]);
+test(
+  "hub: an agent plays files, replies by keyboard, follows a failure to a template, and cancels a reminder",
+  { tags: "main" },
+  async () => {
+    await using mock = await new MockWhatsApp().start();
+    mock.templates.push(mockTemplate("refund", "Hi {{name}}, we owe you {{amount}}."));
+    await using hub = await hubWithService();
+    const shop = await addShop(hub, mock);
+    const page = await signedIn(hub, "#/conversations");
+    const svg = Buffer.from(`<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9" onload="alert(1)"/>`);
+    for (const file of [
+      shop.file("image", "drawing.svg", "image/svg+xml", svg),
+      shop.file("image", "disguised.png", "image/png", svg),
+      shop.file("image", "lamp.jpg", "image/jpeg", await photo(page)),
+      shop.file("audio", "note.wav", "audio/wav", voiceNote(2)),
+    ])
+      await shop.write(ANN, "Ann", file);
+    await button(page, "Preferences").click();
+    await field(page, "Your name").fill("Maria");
+    await button(page, "Done").click();
+    await field(page, "Search").fill("ann");
+    await rows(page).press("Enter");
+    const shown = () =>
+      log(page)
+        .locator("img, audio")
+        .evaluateAll((all) =>
+          all.map((each) => (each as HTMLImageElement).naturalWidth || (each as HTMLAudioElement).duration),
+        );
+    await expect.poll(shown).toEqual([480, 2]);
 
-  await page
-    .locator("input[type=file]")
-    .setInputFiles({ name: "label.pdf", mimeType: "application/pdf", buffer: Buffer.from("%PDF") });
-  await tabTo(page, field(page, "Reply through shop"));
-  await page.keyboard.type("Sorry!");
-  await page.keyboard.press("Shift+Enter");
-  await page.keyboard.type("Here is a label.\n");
-  await expect
-    .poll(() => mock.sent)
-    .toMatchObject([{ document: { filename: "label.pdf", caption: "Sorry!\nHere is a label." } }]);
-  await sees(log(page), /Here is a label.*Maria/s);
-  await hub.delivery.receive("shop", mock.hook(mock.receipt(ANN, "delivered")), () => expect.unreachable());
+    await page
+      .locator("input[type=file]")
+      .setInputFiles({ name: "label.pdf", mimeType: "application/pdf", buffer: Buffer.from("%PDF") });
+    await tabTo(page, field(page, "Reply through shop"));
+    await page.keyboard.type("Sorry!");
+    await page.keyboard.press("Shift+Enter");
+    await page.keyboard.type("Here is a label.\n");
+    await expect
+      .poll(() => mock.sent)
+      .toMatchObject([{ document: { filename: "label.pdf", caption: "Sorry!\nHere is a label." } }]);
+    await sees(log(page), /Here is a label.*Maria/s);
+    await hub.delivery.receive("shop", mock.hook(mock.receipt(ANN, "delivered")), () => expect.unreachable());
 
-  mock.closedWindows.add(ANN);
-  await page.keyboard.type("Are you there?\n");
-  await button(page, "Send a template …").click();
-  await field(page, "Template").selectOption("refund (en_US)");
-  expect(await page.getByRole("option").allInnerTexts()).not.toContain("winter_sale (en_US)");
-  await field(page, "{{name}}").fill("Ann");
-  await field(page, "{{amount}}").fill("$& 20");
-  await sees(page.getByRole("figure", { name: "Preview" }), "Hi Ann, we owe you $& 20.");
-  await page.keyboard.press("Enter");
-  const parameters = [{ text: "Ann" }, { parameter_name: "amount", text: "$& 20" }];
-  await expect
-    .poll(() => mock.sent.at(-1))
-    .toMatchObject({ template: { name: "refund", components: [{ parameters }] } });
+    mock.closedWindows.add(ANN);
+    await page.keyboard.type("Are you there?\n");
+    await button(page, "Send a template …").click();
+    await field(page, "Template").selectOption("refund (en_US)");
+    expect(await page.getByRole("option").allInnerTexts()).not.toContain("winter_sale (en_US)");
+    await field(page, "{{name}}").fill("Ann");
+    await field(page, "{{amount}}").fill("$& 20");
+    await sees(page.getByRole("figure", { name: "Preview" }), "Hi Ann, we owe you $& 20.");
+    await page.keyboard.press("Enter");
+    const parameters = [{ text: "Ann" }, { parameter_name: "amount", text: "$& 20" }];
+    await expect
+      .poll(() => mock.sent.at(-1))
+      .toMatchObject({ template: { name: "refund", components: [{ parameters }] } });
 
-  await hub.call("POST", "/v1/messages", {
-    account: "shop",
-    to: `+${ANN}`,
-    text: "Reminder",
-    sendAt: new Date(Date.now() + 3_600_000),
-  });
-  await sees(log(page), /Reminder\s+Scheduled for/);
-  await button(page, "Cancel message").click();
-  await sees(log(page), /Reminder.*cancelled$/s);
-  await field(page, "Reply through shop").press("Escape");
-  await sees(page.locator("a:focus"), "Ann");
-});
+    await hub.call("POST", "/v1/messages", {
+      account: "shop",
+      to: `+${ANN}`,
+      text: "Reminder",
+      sendAt: new Date(Date.now() + 3_600_000),
+    });
+    await sees(log(page), /Reminder\s+Scheduled for/);
+    await button(page, "Cancel message").click();
+    await sees(log(page), /Reminder.*cancelled$/s);
+    await field(page, "Reply through shop").press("Escape");
+    await sees(page.locator("a:focus"), "Ann");
+  },
+);
 
 test("hub: a campaign is paused, resumed, retried and cancelled, and the overview counts its messages", async () => {
   await using hub = await hubWithService();

@@ -53,7 +53,7 @@ test("shows the first key without a reload", async () => {
   await sees(page.getByRole("table"), "config/");
 });
 
-test("keeps an edit across a reload, and merges it when someone else saved first", async () => {
+test("keeps an edit across a reload, and merges it when someone else saved first", { tags: "main" }, async () => {
   const key = "config/checkout/limits.json";
   const json = (hold: number, items: number): string =>
     `\ufeff{\r\n  "hold": ${hold},\r\n  "id": 12345678901234567890,\r\n  "items": ${items}\r\n}`;

@@ -49,54 +49,58 @@ test("widget: three shops have no violation in either theme, and their styles do
   });
 });
 
-test("widget: a keyboard opens it, writes and presses a button, and an answer is announced once", async () => {
-  const page = await shops.tab(await openProfile(), "plain", "ann");
-  await button(page, "Open the chat").waitFor();
-  await page.keyboard.press("Tab");
-  expect(shops.route.calls).toBe(0);
-  await page.keyboard.press("Enter");
-  await hasFocus(page, "Message");
-  await page.keyboard.type("one");
-  for (const key of ["Enter", "Escape"])
-    await field(page, "Message").dispatchEvent("keydown", { key, isComposing: true });
-  for (const key of ["Shift+Enter", "2", "Enter"]) await page.keyboard.press(key);
-  const asked = await shops.answer("ann", { text: "Which?", choices: [{ id: "order", text: "My order" }] });
-  expect(asked.text).toBe("one\n2");
-  await button(page, "My order").press("Enter");
-  await page.keyboard.press("Enter");
-  const picked = await shops.answer("ann", { text: "One moment" });
-  expect(picked.messages).toMatchObject([{ choice: "order", text: "My order" }]);
-  await sees(log(page), "One moment");
+test(
+  "widget: a keyboard opens it, writes and presses a button, and an answer is announced once",
+  { tags: "main" },
+  async () => {
+    const page = await shops.tab(await openProfile(), "plain", "ann");
+    await button(page, "Open the chat").waitFor();
+    await page.keyboard.press("Tab");
+    expect(shops.route.calls).toBe(0);
+    await page.keyboard.press("Enter");
+    await hasFocus(page, "Message");
+    await page.keyboard.type("one");
+    for (const key of ["Enter", "Escape"])
+      await field(page, "Message").dispatchEvent("keydown", { key, isComposing: true });
+    for (const key of ["Shift+Enter", "2", "Enter"]) await page.keyboard.press(key);
+    const asked = await shops.answer("ann", { text: "Which?", choices: [{ id: "order", text: "My order" }] });
+    expect(asked.text).toBe("one\n2");
+    await button(page, "My order").press("Enter");
+    await page.keyboard.press("Enter");
+    const picked = await shops.answer("ann", { text: "One moment" });
+    expect(picked.messages).toMatchObject([{ choice: "order", text: "My order" }]);
+    await sees(log(page), "One moment");
 
-  // This records what a screen reader would announce: additions that are not in a silenced element.
-  const announced = await log(page).evaluateHandle((element) => {
-    const texts: unknown[] = [];
-    new MutationObserver((changes) => {
-      for (const node of changes.flatMap(({ addedNodes }) => [...addedNodes]))
-        if (!(node instanceof Element ? node : node.parentElement)?.closest("[aria-live=off]"))
-          texts.push(node.textContent);
-    }).observe(element, { childList: true, subtree: true });
-    return texts;
-  });
-  await answer("ann", { id: "a", sender: "Maria", status: "open", text: "It " });
-  await page.getByRole("img", { name: "Writing…" }).waitFor();
-  await shops.hub.update("ann", "a", { delta: "costs 12" });
-  await sees(log(page), "It costs 12");
-  await shops.hub.update("ann", "a", { status: "interrupted" });
-  await sees(log(page), "incomplete");
-  expect(await announced.jsonValue()).toEqual(["MariaIt costs 12This answer was interrupted and is incomplete."]);
+    // This records what a screen reader would announce: additions that are not in a silenced element.
+    const announced = await log(page).evaluateHandle((element) => {
+      const texts: unknown[] = [];
+      new MutationObserver((changes) => {
+        for (const node of changes.flatMap(({ addedNodes }) => [...addedNodes]))
+          if (!(node instanceof Element ? node : node.parentElement)?.closest("[aria-live=off]"))
+            texts.push(node.textContent);
+      }).observe(element, { childList: true, subtree: true });
+      return texts;
+    });
+    await answer("ann", { id: "a", sender: "Maria", status: "open", text: "It " });
+    await page.getByRole("img", { name: "Writing…" }).waitFor();
+    await shops.hub.update("ann", "a", { delta: "costs 12" });
+    await sees(log(page), "It costs 12");
+    await shops.hub.update("ann", "a", { status: "interrupted" });
+    await sees(log(page), "incomplete");
+    expect(await announced.jsonValue()).toEqual(["MariaIt costs 12This answer was interrupted and is incomplete."]);
 
-  await page.keyboard.press("Escape");
-  await hasFocus(page, "Open the chat");
-  await answer("ann", { text: "Still there?" });
-  await page.reload();
-  await button(page, "Open the chat New messages: 1").click();
-  await sees(log(page), "Still there?");
-  await page.setViewportSize({ width: 390, height: 844 });
-  await page.locator("dialog:modal").waitFor();
-  await page.keyboard.press("Escape");
-  await hasFocus(page, "Open the chat");
-});
+    await page.keyboard.press("Escape");
+    await hasFocus(page, "Open the chat");
+    await answer("ann", { text: "Still there?" });
+    await page.reload();
+    await button(page, "Open the chat New messages: 1").click();
+    await sees(log(page), "Still there?");
+    await page.setViewportSize({ width: 390, height: 844 });
+    await page.locator("dialog:modal").waitFor();
+    await page.keyboard.press("Escape");
+    await hasFocus(page, "Open the chat");
+  },
+);
 
 test("widget: an answer counts as read if the visitor closes the chat as soon as it appears", async () => {
   const page = await opened("eve");
