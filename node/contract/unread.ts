@@ -1,7 +1,7 @@
 import { ConcordError } from "../../common/errors.ts";
 
 /** Returns the error of a request whose result would lack the keys that it could not evaluate. */
-function rowsUnread(unread: number): ConcordError {
+export function rowsUnread(unread: number): ConcordError {
   const message =
     `Cannot evaluate the filter or the sort for ${unread === 1 ? "1 key" : `${unread} keys`}: a value is too large ` +
     "or damaged. Narrow the selection, or skip such keys with the option partial (--partial on the command line)";

@@ -2,6 +2,7 @@ import { ConcordError } from "../../../common/errors.ts";
 import { isRejection } from "../../../common/rejections.ts";
 import { type BackendWatch, rolledBack, type WatchMode } from "../store/backend.ts";
 import type { KeyValue } from "../../contract/operations.ts";
+import { rowsUnread } from "../../contract/unread.ts";
 import type { Change, WatchRequest } from "../../contract/wire/types.ts";
 import { Deadline } from "./deadline.ts";
 import type { SessionLink } from "./link.ts";
@@ -161,7 +162,12 @@ export class RemoteWatch implements BackendWatch {
         this.onConnection?.(true);
         return;
       case "progress":
-        if (this.#hasReplayed(connection, message.revision)) this.#advance(message.revision);
+        if (!this.#hasReplayed(connection, message.revision)) return;
+        // A client cannot refuse an outdated member, which skips such changes without being asked.
+        if (message.unread !== undefined && this.#request.partial !== true) {
+          connection.cancel(this.#id);
+          this.#end(rowsUnread(message.unread));
+        } else this.#advance(message.revision);
         return;
       case "changes":
         for (const change of message.changes) this.#partial.push(change);

@@ -48,6 +48,12 @@ test("list continues past an empty page, keeps the first revision, and requests 
   ]);
 });
 
+test("list fails if a member has skipped keys without being asked", async () => {
+  const page = { type: "query", rows: [], count: 0, unread: 1, readRevision: 7, looked: 1 } as const;
+  const backend = responding({ ...page, cursor: undefined, explanation: undefined });
+  await expect(readAll(backend, ALL, { where })).rejects.toMatchObject({ code: "CONCORD_ROWS_UNREAD" });
+});
+
 test("an overtaken read is repeated at once, then in pages if that is too large, and not forever", async () => {
   const attempts: boolean[] = [];
   const read = despiteCompaction((isAtOnce) => {

@@ -1,5 +1,6 @@
 import { ConcordError, ERROR_TABLE } from "../../../common/errors.ts";
 import type { KeyValue, SortTarget } from "../../contract/operations.ts";
+import { requireComplete } from "../../contract/unread.ts";
 import type { Explanation, QueryRequest } from "../../contract/wire/query-types.ts";
 import { type ReadLevel, SORT_ORDERS, SORT_TARGETS } from "../../contract/wire/types.ts";
 import { send, type BackendResponse, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
@@ -211,6 +212,8 @@ async function query<R>(
     },
   );
   const { rows, count, looked, unread, cursor, readRevision, explanation } = response.reply;
+  // A client cannot refuse an outdated member, which skips keys without being asked.
+  requireComplete(unread, options.partial);
   return {
     rows: rows.map((row) => form.rowOf(row, backend)),
     count,
