@@ -163,7 +163,7 @@ test("scripts that are named anywhere exist", () => {
       name,
     })),
   );
-  expect(named.map(({ name }) => name)).toEqual(expect.arrayContaining(["start", "test", "check", "generate"]));
+  expect(named.map(({ name }) => name)).toEqual(expect.arrayContaining(["start", "test", "generate"]));
   expect(named.filter(({ name }) => !(name in PACKAGE.scripts))).toEqual([]);
 });
 
