@@ -1,12 +1,12 @@
 import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, renameSync, rmSync, symlinkSync } from "node:fs";
-import { homedir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { cachePath } from "../support/cache.ts";
 import { temporaryFolder } from "../support/folder.ts";
 
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const CACHE = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "concord/cost-baseline");
+const CACHE = cachePath("cost-baseline");
 
 /** Returns a folder with a commit that is built with the current dependencies. The build is cached for both. */
 export function checkOut(revision: string): string {

@@ -1,29 +1,12 @@
-import { execFileSync } from "node:child_process";
-import { createHash } from "node:crypto";
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { beforeAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
+import { requirementsIn, virtualEnvironment } from "../support/python.ts";
 import { runWithKills } from "./kills.ts";
 
-// Runs Python clients of the JSON gateway, in a virtual environment that is cached for each list of requirements.
+// Runs Python clients of the JSON gateway.
 
-const SOURCES = fileURLToPath(new URL("./python", import.meta.url));
-const REQUIREMENTS = join(SOURCES, "requirements.txt");
-const digest = createHash("sha256").update(readFileSync(REQUIREMENTS)).digest("hex").slice(0, 16);
-const ENVIRONMENT = fileURLToPath(
-  new URL(`../../node_modules/.cache/concord-compat/python-${digest}`, import.meta.url),
-);
-const PYTHON = join(ENVIRONMENT, "bin", "python");
-const COMPLETE = join(ENVIRONMENT, "complete");
-
-beforeAll(() => {
-  if (existsSync(COMPLETE)) return;
-  rmSync(ENVIRONMENT, { recursive: true, force: true });
-  execFileSync("python3", ["-m", "venv", ENVIRONMENT], { stdio: "inherit" });
-  execFileSync(PYTHON, ["-m", "pip", "install", "--quiet", "--requirement", REQUIREMENTS], { stdio: "inherit" });
-  writeFileSync(COMPLETE, "");
-}, 300_000);
+const SOURCES = join(import.meta.dirname, "python");
+const PYTHON = join(await virtualEnvironment(requirementsIn(join(SOURCES, "requirements.txt"))), "bin/python");
 
 test.each([
   ["etcd3gw, OpenStack's client", "gateway_client.py", 4],

@@ -1,9 +1,8 @@
-import { spawnSync } from "node:child_process";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setup } from "../../tools/test/fresh-program.ts";
 import { Child } from "../support/child.ts";
 import { temporaryFolder } from "../support/folder.ts";
+import { requirementsIn, virtualEnvironment } from "../support/python.ts";
 import { type Product, PRODUCTS, startMock, startServer } from "./servers.ts";
 
 /**
@@ -12,7 +11,6 @@ import { type Product, PRODUCTS, startMock, startServer } from "./servers.ts";
  * If `CONCORD_TEST_REPORTS` names a folder, each run writes a JUnit report there.
  */
 const HERE = import.meta.dirname;
-const VENV = join(HERE, "../../node_modules/.cache/contract");
 
 process.exitCode = await main(process.argv.slice(2));
 
@@ -22,10 +20,10 @@ async function main(names: readonly string[]): Promise<number> {
     console.error("Usage: npm run contract [-- store | hub]");
     return 2;
   }
-  install();
+  const environment = await virtualEnvironment(requirementsIn(join(HERE, "requirements.txt")));
   await setup();
   await using mock = await startMock();
-  const results = await Promise.allSettled(products.map((product) => check(product, mock.url)));
+  const results = await Promise.allSettled(products.map((product) => check(product, mock.url, environment)));
   for (const result of results) if (result.status === "rejected") console.error((result.reason as Error).message);
   const verdicts = results.map(
     ({ status }, at) => `the ${products[at]} ${status === "rejected" ? "failed" : "passed"}`,
@@ -35,7 +33,7 @@ async function main(names: readonly string[]): Promise<number> {
 }
 
 /** Runs Schemathesis with the settings in `<product>.toml` and the hooks in `<product>.py`. */
-async function check(product: Product, mockUrl: string): Promise<void> {
+async function check(product: Product, mockUrl: string, environment: string): Promise<void> {
   const folder = temporaryFolder();
   await using server = await startServer(product, folder);
   const reports = process.env["CONCORD_TEST_REPORTS"];
@@ -57,30 +55,10 @@ async function check(product: Product, mockUrl: string): Promise<void> {
     CONTRACT_MOCK_URL: mockUrl,
     CONTRACT_FOLDER: folder,
   };
-  const { status, out, err } = await new Child(join(VENV, "bin/schemathesis"), parameters, { cwd: folder, env }).exited;
+  const schemathesis = join(environment, "bin/schemathesis");
+  const { status, out, err } = await new Child(schemathesis, parameters, { cwd: folder, env }).exited;
   // Both products run at once, so each one's output is printed as a whole.
   console.log(`The ${product}\n\n${out}${err}`);
   await server.ready();
   if (status !== 0) throw new Error(`Schemathesis found faults in the ${product}. See its output above`);
-}
-
-/** Installs the versions in requirements.txt into a virtual environment. */
-function install(): void {
-  const expected = readFileSync(join(HERE, "requirements.txt"), "utf8");
-  const mark = join(VENV, "requirements.txt");
-  if (existsSync(mark) && readFileSync(mark, "utf8") === expected) return;
-  run("python3", ["-m", "venv", "--clear", VENV]);
-  run(join(VENV, "bin/pip"), [
-    "install",
-    "--quiet",
-    "--disable-pip-version-check",
-    "-r",
-    join(HERE, "requirements.txt"),
-  ]);
-  writeFileSync(mark, expected);
-}
-
-function run(command: string, parameters: readonly string[]): void {
-  const { status, error } = spawnSync(command, parameters, { stdio: "inherit" });
-  if (status !== 0) throw new Error(`${command} exited with ${status ?? error?.message ?? "a signal"}`);
 }

@@ -1,10 +1,10 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { homedir } from "node:os";
 import { join } from "node:path";
 import { Admin } from "@platformatic/kafka";
 import { createCa, issueCertificate } from "../../common/certificates/pki.ts";
+import { cachePath } from "./cache.ts";
 import { Child } from "./child.ts";
 import { temporaryFolder } from "./folder.ts";
 import { freePort } from "./free-port.ts";
@@ -12,7 +12,7 @@ import { freePort } from "./free-port.ts";
 // Real Kafka brokers for tests. `node test/support/kafka.ts` installs them, which needs Java 25 and Maven.
 
 /** The version must match kafka.pom.xml. */
-const JARS = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "concord", "kafka-4.4.0");
+const JARS = cachePath("kafka-4.4.0");
 /** The first records of a cluster's metadata. With a copy, a broker needs no second JVM to format its storage. */
 const BOOTSTRAP = `${JARS}.checkpoint`;
 const FIRST_CHECKPOINT = "__cluster_metadata-0/00000000000000000000-0000000000.checkpoint";

@@ -1,11 +1,11 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { homedir } from "node:os";
 import { join } from "node:path";
+import { cachePath } from "../../support/cache.ts";
 import type { Release } from "./release.ts";
 
 export const ROOT = join(import.meta.dirname, "../../..");
-const CACHE = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "concord/releases");
+const CACHE = cachePath("releases");
 
 /** Returns the folder in which a release is built from this repository's history. The build is cached. */
 export function checkOut(release: Release): string {

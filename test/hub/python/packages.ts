@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { PythonClient } from "../../support/python.ts";
+import { virtualEnvironment } from "../../support/python.ts";
 
 export const PACKAGE = join(import.meta.dirname, "../../../hub/python");
 const REQUIREMENTS = [
@@ -16,7 +16,6 @@ const REQUIREMENTS = [
 
 /** Returns the variables for an interpreter that has the frameworks, and this checkout's package. */
 export async function installBots() {
-  using python = new PythonClient();
-  await python.install(REQUIREMENTS);
-  return { PYTHON: python.interpreter, PYTHONPATH: PACKAGE, no_proxy: "127.0.0.1" };
+  const environment = await virtualEnvironment(REQUIREMENTS);
+  return { PYTHON: join(environment, "bin/python"), PYTHONPATH: PACKAGE, no_proxy: "127.0.0.1" };
 }

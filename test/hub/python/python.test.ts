@@ -4,6 +4,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { cachePath } from "../../support/cache.ts";
 import { Child } from "../../support/child.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { hasPython } from "../../support/python.ts";
@@ -68,7 +69,7 @@ describe.runIf(hasPython())("Python", () => {
     const target = temporaryFolder();
     await python(["-m", "ruff", "check", ...ruff]).output();
     await python(["-m", "ruff", "format", "--check", ...ruff]).output();
-    await python(["-m", "mypy", "--cache-dir=../../node_modules/.cache/mypy", "concord_hub"]).output();
+    await python(["-m", "mypy", `--cache-dir=${cachePath("mypy")}`, "concord_hub"]).output();
     await python(["-m", "pip", "install", "--quiet", "--no-deps", `--target=${target}`, "."]).output();
     const where = ["-P", "-c", "import concord_hub; print(concord_hub.__file__)"];
     expect(await python(where, { PYTHONPATH: target }).output()).toContain(target);
