@@ -13,7 +13,23 @@ const TEST_FILES: readonly string[] = globSync("{common,node,operator,hub,test}/
   .sort();
 
 /** The ordinary tests that `npm test` runs, within four minutes on two cores. */
-export const QUICK: readonly string[] = ["{common,node,operator,hub}/**"];
+export const QUICK: readonly string[] = [
+  // Unit tests.
+  "{common,node,operator,hub}/**",
+  "test/{raft,console/units}/**",
+  // Fixed seeds of the simulator and the models.
+  "test/simulation/simulation.test.ts",
+  "test/model/{machine-vs-model,query-vs-filter,operator-plan}.test.ts",
+  "test/model/access/*",
+  // The data and the programs of the releases.
+  "test/integration/released/*",
+  // A journey through each product.
+  "test/integration/client/client.test.ts",
+  "test/hub/{client/routes,delivery/receiving,delivery/sending,bots/receive}.test.ts",
+  "test/operator/cluster.test.ts",
+  // The conventions of the repository.
+  "test/repository/{tidy,manual}.test.ts",
+];
 
 export const matching = (...patterns: readonly string[]): string[] =>
   TEST_FILES.filter((path) => patterns.some((pattern) => matchesGlob(path, pattern)));
