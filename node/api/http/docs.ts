@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { gunzipSync } from "node:zlib";
 import { Type } from "typebox";
 import { ConcordError } from "../../../common/errors.ts";
 import { packagePath } from "../../../common/package.ts";
@@ -93,7 +94,7 @@ function read(name: FileName): Buffer {
 
 function readPackaged(name: FileName): Buffer {
   try {
-    return readFileSync(packagePath(`dist/swagger-ui/${name}`));
+    return gunzipSync(readFileSync(packagePath(`dist/swagger-ui/${name}.gz`)));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
     throw new ConcordError("CONCORD_NOT_FOUND", "The API reference is not built. Run npm run build in the checkout");
