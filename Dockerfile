@@ -15,6 +15,7 @@ RUN npm run build:bundles && \
     npm prune --omit=dev --ignore-scripts --no-audit --no-fund
 
 FROM node:26-bookworm-slim
+# Without MALLOC_ARENA_MAX, glibc would keep freed memory in eight arenas for each core.
 ENV NODE_ENV=production \
     NODE_COMPILE_CACHE=/concord/compiled \
     MALLOC_ARENA_MAX=2

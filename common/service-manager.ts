@@ -12,8 +12,9 @@ interface NotifyLogger {
 
 /**
  * Reports the state of this process to systemd, if its unit has `Type=notify`, `Type=notify-reload` or `WatchdogSec=`.
- * See sd_notify(3) and adr/0039. The start timeout is extended until `ready`, because a member may wait for the rest of
- * its cluster indefinitely.
+ * See sd_notify(3). The start timeout is extended until `ready`, because a member may wait for the rest of its cluster
+ * indefinitely. A supervisor with its own watchdog must remove `WATCHDOG_USEC` from its members' environment, or they
+ * reset its watchdog too.
  */
 export class ServiceManager implements Disposable {
   readonly #socket: string;
