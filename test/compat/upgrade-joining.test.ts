@@ -61,7 +61,10 @@ test.each(["their own", "empty"])(
     // One replica is a spare, and the last host is free for a replacement.
     await createHosts(VOTERS + 2, "--election-timeout=1000");
     let running = hosts.slice(0, -1);
+    // The free host's address does not respond, so the first start needs this flag.
+    for (const { argv } of running) argv.push("--found=true");
     await Promise.all(running.map((host) => host.run(release)));
+    for (const { argv } of running) argv.pop();
     const [{ clusterId }] = await settled(running);
     const writers = new Writers();
     await using load = await applications(writers);
