@@ -76,17 +76,18 @@ class Machine {
     return write([this.url], count, value);
   }
 
-  /** Writes and restarts until the member no longer has its present log. */
+  /** Writes until the member no longer has its present log, and then restarts it. */
   async compactLog(): Promise<number> {
     await using admin = new AdminClient(this.url);
     const { appliedIndex } = await admin.status();
     for (;;) {
       const revision = await this.write(3, randomBytes(500_000));
+      const stream = await admin.log(appliedIndex).catch(() => undefined);
+      stream?.destroy();
+      if (stream !== undefined) continue;
+      // An earlier restart would interrupt the checkpoint, which a busy machine would then never complete.
       await this.start();
-      await using again = new AdminClient(this.url);
-      const stream = await again.log(appliedIndex).catch(() => undefined);
-      if (stream === undefined) return revision;
-      stream.destroy();
+      return revision;
     }
   }
 }
