@@ -48,7 +48,7 @@ describe(".ci/run in a clone that has nothing beside it", () => {
 
   test.for([{}, { CI: "true", LAB: "" }])("lists the steps that need the lab, with %j", async (env) => {
     const { status, out } = await run(env, "kubernetes");
-    expect(out).toMatch(/\nnot run: step kubernetes\n {2}Set LAB .*\n\n0 passed, 0 failed, 1 skipped\n$/);
+    expect(out).toMatch(/\nnot run: step kubernetes\n {2}Set LAB, .*\n\n0 passed, 0 failed, 1 skipped\n$/);
     expect(status).toBe(0);
   });
 
