@@ -15,8 +15,12 @@ export function assess(info: ClusterInfo): Health {
   const { revision, awaited, now, flags, size, departures = [] } = info;
   const members = [...info.members].sort((a, b) => (a.name < b.name ? -1 : 1));
   const sorted = { ...info, members };
-  const found = [...olderReleases(members), ...clusterFindings(sorted), ...memberFindings(sorted)].map(
-    ({ command, ...finding }) => (command === undefined ? finding : { ...finding, command: `${command}${flags}` }),
+  const tooOld = olderReleases(members);
+  // A refusal also makes members silent, and the advice for a member that hangs would not help.
+  const isRefusing = tooOld.some(({ severity }) => severity === "critical");
+  const ofMembers = memberFindings(sorted).filter(({ cause }) => !isRefusing || cause !== "silent");
+  const found = [...tooOld, ...clusterFindings(sorted), ...ofMembers].map(({ command, ...finding }) =>
+    command === undefined ? finding : { ...finding, command: `${command}${flags}` },
   );
   const findings = SEVERITIES.flatMap((severity) => found.filter((finding) => finding.severity === severity));
   const wrong = findings.filter(({ severity }) => severity !== "info");

@@ -18,3 +18,16 @@ test.each([
   expect(health).toMatchObject({ state, summary });
   expect(health.findings.filter(({ code }) => code === "versions")).toMatchObject([{ message: TOO_OLD }]);
 });
+
+test.each([
+  ["0.7.0", ["memberMissing", "versions", "fewVoters"]],
+  ["0.8.0", ["versions", "fewVoters"]],
+])("beside a leader of 0.6.0, a silent member of %s causes the findings %j", (version, codes) => {
+  const nowhere = { answers: true, peerUrls: [], clientUrls: [], alarms: [] };
+  const members: MemberHealth[] = [
+    { ...nowhere, id: "a", name: "a", role: "leader", version: "0.6.0" },
+    { ...nowhere, id: "b", name: "b", role: "follower", version, replication: "silent" },
+  ];
+  const { findings } = assess({ members, revision: 1, awaited: [], now: 0, flags: "" });
+  expect(findings.map(({ code }) => code)).toEqual(codes);
+});
