@@ -111,13 +111,12 @@ describe.each([Release.last()])("the values of $version", (release) => {
     const chart = join(temporaryFolder(), name);
     cpSync(join(ROOT, "charts", name), chart, { recursive: true });
     const schema = JSON.parse(readFileSync(join(chart, "values.schema.json"), "utf8")) as Schema;
-    // Both patterns match every key that Kubernetes allows.
-    const earlier = released("values.schema.json").replaceAll('"^.*$"', JSON.stringify(String.raw`^[\s\S]*$`));
-    expect(tightened(JSON.parse(earlier) as Schema, schema, name)).toEqual([]);
+    expect(tightened(JSON.parse(released("values.schema.json")) as Schema, schema, name)).toEqual([]);
 
     // With --reuse-values, the defaults of the earlier chart replace the current ones.
     writeFileSync(join(chart, "values.yaml"), released("values.yaml"));
     const own = name === "concord-hub" ? "encryption.existingSecret=a,tls.existingSecret=b" : "crds.install=false";
-    expect(execFileSync(helm!, ["template", name, chart, `--set=${own}`]).toString()).toContain("kind: Deployment");
+    const flags = ["--set=image.repository=example.com/concord", `--set=${own}`];
+    expect(execFileSync(helm!, ["template", name, chart, ...flags]).toString()).toContain("kind: Deployment");
   });
 });
