@@ -129,8 +129,8 @@ test.each(SCENARIOS)("scenario $name reaches its target state without a violatio
     expect(new Simulation(String(seed), { scenario }).run().played).toBe(true);
 });
 
-// Every run tries new seeds. Reproduce a failure with `npm run simulate -- --seeds 1 --seed <seed>`.
+// Every deep run tries new seeds. Reproduce a failure with `npm run simulate -- --seeds 1 --seed <seed>`.
 const fresh = Math.floor(Date.now() / 1000);
-test(`${FRESH_SEEDS} fresh seeds, starting at ${fresh}`, () => {
+test.runIf(IS_DEEP)(`${FRESH_SEEDS} fresh seeds, starting at ${fresh}`, () => {
   for (let seed = fresh; seed < fresh + FRESH_SEEDS; seed += 1) run(String(seed));
 });
