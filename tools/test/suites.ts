@@ -21,11 +21,11 @@ export const QUICK: readonly string[] = [
   "test/simulation/simulation.test.ts",
   "test/model/{machine-vs-model,query-vs-filter,operator-plan}.test.ts",
   "test/model/access/*",
-  // The data and the programs of the releases.
-  "test/integration/released/*",
+  // The data of every release.
+  "test/integration/released/{data,hub}.test.ts",
   // A journey through each product.
   "test/integration/client/client.test.ts",
-  "test/hub/{client/routes,delivery/receiving,delivery/sending,bots/receive}.test.ts",
+  "test/hub/{client/routes,delivery/receiving,delivery/sending}.test.ts",
   "test/operator/cluster.test.ts",
   // The conventions of the repository.
   "test/repository/{tidy,manual}.test.ts",
