@@ -12,7 +12,7 @@ const TEST_FILES: readonly string[] = globSync("{common,node,operator,hub,test}/
   .map((path) => path.replaceAll("\\", "/"))
   .sort();
 
-/** The ordinary tests that `npm test` runs, within four minutes on two cores. */
+/** The ordinary tests that `npm test` runs. The goal is four minutes on two cores. */
 export const QUICK: readonly string[] = [
   // Unit tests.
   "{common,node,operator,hub}/**",
